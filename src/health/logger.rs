@@ -1,13 +1,12 @@
 //! Logs each health issue once it has persisted briefly, then once a minute, and when it is resolved.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::SILENCE_MAX;
-use super::diagnosis::resolved::{is_resolved, reporters};
-use super::diagnosis::{Finding, HealthInputs, diagnose};
+use super::conditions::Conditions;
+use super::finding::Finding;
 use crate::telemetry::HealthIssue;
 
 /// How long an issue must persist to be logged, so that an election or a join is not.
@@ -21,8 +20,6 @@ struct TrackedIssue {
     since: Instant,
     /// When the issue was last logged; `None`: not yet.
     logged_at: Option<Instant>,
-    /// The members that have reported it.
-    reporters: BTreeSet<u64>,
 }
 
 /// Tracks the current health issues and when each was logged.
@@ -33,8 +30,8 @@ pub(crate) struct HealthLogger {
 
 impl HealthLogger {
     /// Logs the issues that are due, and those that are resolved.
-    pub(super) fn log(&mut self, inputs: &HealthInputs, now: Instant) {
-        let (due, resolved) = self.update(inputs, now);
+    pub(crate) fn log(&mut self, conditions: &Conditions, now: Instant) {
+        let (due, resolved) = self.update(conditions, now);
         for finding in due {
             let reason = finding.issue.name();
             let remedy = &finding.remedy;
@@ -54,10 +51,10 @@ impl HealthLogger {
     /// Returns the issues to log now, and the resolved ones with their durations.
     pub(super) fn update(
         &mut self,
-        inputs: &HealthInputs,
+        conditions: &Conditions,
         now: Instant,
     ) -> (Vec<Finding>, Vec<(HealthIssue, Duration)>) {
-        let mut findings = diagnose(inputs, SILENCE_MAX);
+        let mut findings = conditions.raised.clone();
         // The bootstrap code logs this one.
         findings.retain(|finding| finding.issue != HealthIssue::NoCluster);
         let mut resolved = Vec::new();
@@ -68,20 +65,19 @@ impl HealthLogger {
             if tracked.logged_at.is_none() {
                 return false;
             }
-            let has_ended = is_resolved(*issue, &tracked.reporters, inputs);
+            let has_ended = conditions.clear.contains(issue);
             resolved.extend(has_ended.then(|| (*issue, now - tracked.since)));
             !has_ended
         });
-        findings.retain(|finding| self.is_due(finding.issue, inputs, now));
+        findings.retain(|finding| self.is_due(finding.issue, now));
         (findings, resolved)
     }
 
     /// Tracks a current issue, and returns whether to log it now. If so, it counts as logged.
-    fn is_due(&mut self, issue: HealthIssue, inputs: &HealthInputs, now: Instant) -> bool {
-        let new = || TrackedIssue { since: now, logged_at: None, reporters: BTreeSet::new() };
+    fn is_due(&mut self, issue: HealthIssue, now: Instant) -> bool {
+        let new = || TrackedIssue { since: now, logged_at: None };
         let tracked = self.issues.entry(issue).or_insert_with(new);
-        tracked.reporters.extend(reporters(issue, inputs));
-        tracked.reporters.retain(|id| inputs.members.iter().any(|member| member.id == *id));
+
         let is_due = match tracked.logged_at {
             None => now - tracked.since >= LOG_DELAY,
             Some(logged_at) => now - logged_at >= REPEAT_INTERVAL,

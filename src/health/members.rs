@@ -1,16 +1,17 @@
 //! The members of the cluster as one replica sees them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::Collector;
 use crate::members::target::effective_target;
 use crate::pb::v1;
-use crate::quorum::slots::slot_for;
-use crate::quorum::{ALIVE_FOR, Evidence, Fault, Quorum};
-use crate::raft::Status;
+use crate::quorum::slots::{Policy, slot_for};
+use crate::quorum::{Evidence, Fault, Quorum};
 use crate::raft::types::voters_of;
+use crate::raft::{Observer, Status};
 use crate::telemetry::BuildInfo;
-use crate::time::clock::{UnixNanos, rfc3339};
+use crate::time::clock::{Clock, UnixNanos, rfc3339};
+use crate::write::capacity::Capacities;
 
 /// A member's Raft role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,30 +74,104 @@ pub(super) fn rfc3339_seconds(UnixNanos(nanos): UnixNanos) -> String {
     rfc3339(UnixNanos(nanos - nanos.rem_euclid(1_000_000_000)))
 }
 
-/// The status of all members, sorted by name.
-pub(crate) fn members(sources: &Collector, status: &Status) -> Vec<MemberStatus> {
-    let membership = status.members();
-    let mut quorum = sources.observer.quorum(status);
-    quorum
-        .leader
-        .take_if(|_| sources.raft.leaderless_for().is_none_or(|silence| silence >= ALIVE_FOR));
-    let mut members: Vec<_> =
-        quorum.members.iter().filter_map(|it| member(sources, status, &quorum, it)).collect();
-    members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
-    set_lag(&mut members);
-    // Only the leader knows how long a voter has been down, and replaces it when that is due.
-    let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
-    let voters = voters_of(membership, |id| is_down(id).then_some(Duration::ZERO));
-    let target = target_voters(sources, status);
-    let replace_after = sources.voters.replace_after;
-    for learner in members.iter_mut().filter(|member| !member.voter && member.follows()) {
-        if let Err(blocker) = slot_for(&learner.name, &voters, target, replace_after) {
-            learner.detail = blocker.to_string();
-        } else if let Some(why) = sources.capacities.too_small(learner.id) {
-            learner.detail = format!("it does not vote, since {why}");
+/// The sources of the members' status.
+pub(crate) struct MemberView {
+    pub(crate) observer: Arc<Observer>,
+    pub(crate) capacities: Capacities,
+    pub(crate) policy: Policy,
+    pub(crate) clock: Clock,
+}
+
+impl MemberView {
+    /// The status of all members, sorted by name.
+    pub(super) fn list(&self, status: &Status, quorum: &Quorum) -> Vec<MemberStatus> {
+        let membership = status.members();
+
+        let mut members: Vec<_> =
+            quorum.members.iter().filter_map(|it| self.member(status, quorum, it)).collect();
+        members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
+        set_lag(&mut members);
+        // Only the leader knows how long a voter has been down, and replaces it when that is due.
+        let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
+        let voters = voters_of(membership, |id| is_down(id).then_some(Duration::ZERO));
+        let target = effective_target(membership, self.policy.expect);
+        let replace_after = self.policy.replace_after;
+        for learner in members.iter_mut().filter(|member| !member.voter && member.follows()) {
+            if let Err(blocker) = slot_for(&learner.name, &voters, target, replace_after) {
+                learner.detail = blocker.to_string();
+            } else if let Some(why) = self.capacities.too_small(learner.id) {
+                learner.detail = format!("it does not vote, since {why}");
+            }
         }
+        members
     }
-    members
+
+    fn member(
+        &self,
+        status: &Status,
+        quorum: &Quorum,
+        evidence: &Evidence,
+    ) -> Option<MemberStatus> {
+        let Capacities { raft, table } = &self.capacities;
+        let Evidence { id, is_voter: voter, .. } = *evidence;
+        let member = status.membership.get_node(&id)?;
+        let is_me = id == raft.me;
+        let last = status.last_index.unwrap_or(0);
+        let report = table.report(id);
+        let reachable = !evidence.fault.is_some_and(Fault::is_silence);
+        let fault = quorum.fault_of(evidence);
+        let detail = fault.map(|fault| match &report {
+            _ if evidence.fault != Some(fault) => {
+                let to = if quorum.leader.is_some() { "the leader" } else { "the others" };
+                format!("{} (between it and {to})", fault.text())
+            }
+            _ if fault.is_latent() => fault.text().to_owned(),
+            _ if is_me => self.observer.follow_error(status),
+            Ok(report) => report.cannot_follow.clone(),
+            Err(why) => why.to_string(),
+        });
+        let match_index = match (&report, status.matched(id)) {
+            _ if is_me => Some(last),
+            (_, Some(matched)) => Some(matched.index),
+            (Ok(report), None) => Some(report.last_log_index),
+            (Err(_), None) => None,
+        };
+        let since = table.failing_since(id).filter(|_| !is_me && fault.is_some());
+        Some(MemberStatus {
+            name: member.name.clone(),
+            id,
+            address: member.address.clone(),
+            role: match (status.leader, voter) {
+                (Some(leader), _) if leader == id && (reachable || quorum.leader.is_some()) => {
+                    Role::Leader
+                }
+                (_, true) => Role::Follower,
+                (_, false) => Role::Learner,
+            },
+            voter,
+            reachable,
+            fault,
+            evidence: Some(evidence.clone()),
+            since: since.map(|since| {
+                let elapsed = i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX);
+                UnixNanos(self.clock.now().0.saturating_sub(elapsed))
+            }),
+            detail: detail.unwrap_or_default(),
+            match_index,
+            lag: None,
+            applied: if is_me {
+                Some(raft.machine.digest())
+            } else {
+                report.as_ref().ok().and_then(reported_applied)
+            },
+            tls_mode: report.as_ref().map(|it| it.tls_mode.clone()).unwrap_or_default(),
+            version: match report {
+                _ if is_me => BuildInfo::current().version.to_owned(),
+                Ok(report) => report.version,
+                Err(_) => String::new(),
+            },
+        })
+    }
 }
 
 /// Measures against the leader's log, or else the longest. A follower's own index is no reference:
@@ -107,88 +182,6 @@ fn set_lag(members: &mut [MemberStatus]) {
     for member in members {
         member.lag = newest.zip(member.match_index).map(|(newest, own)| newest.saturating_sub(own));
     }
-}
-
-fn member(
-    sources: &Collector,
-    status: &Status,
-    quorum: &Quorum,
-    evidence: &Evidence,
-) -> Option<MemberStatus> {
-    let Evidence { id, is_voter: voter, .. } = *evidence;
-    let member = status.membership.get_node(&id)?;
-    let is_me = id == sources.raft.me;
-    let last = status.last_index.unwrap_or(0);
-    let report = sources.table.report(id);
-    let reachable = !evidence.fault.is_some_and(Fault::is_silence);
-    let fault = quorum.fault_of(evidence);
-    let detail = fault.map(|fault| match &report {
-        _ if evidence.fault != Some(fault) => {
-            let to = if quorum.leader.is_some() { "the leader" } else { "the others" };
-            format!("{} (between it and {to})", fault.text())
-        }
-        _ if fault.is_latent() => fault.text().to_owned(),
-        _ if is_me => sources.observer.follow_error(status),
-        Ok(report) => report.cannot_follow.clone(),
-        Err(why) => why.to_string(),
-    });
-    let match_index = match (&report, status.matched(id)) {
-        _ if is_me => Some(last),
-        (_, Some(matched)) => Some(matched.index),
-        (Ok(report), None) => Some(report.last_log_index),
-        (Err(_), None) => None,
-    };
-    let since = sources.table.failing_since(id).filter(|_| !is_me && fault.is_some());
-    Some(MemberStatus {
-        name: member.name.clone(),
-        id,
-        address: member.address.clone(),
-        role: match (status.leader, voter) {
-            (Some(leader), _) if leader == id && (reachable || quorum.leader.is_some()) => {
-                Role::Leader
-            }
-            (_, true) => Role::Follower,
-            (_, false) => Role::Learner,
-        },
-        voter,
-        reachable,
-        fault,
-        evidence: Some(evidence.clone()),
-        since: since.map(|since| {
-            let elapsed = i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX);
-            UnixNanos(sources.clock.now().0.saturating_sub(elapsed))
-        }),
-        detail: detail.unwrap_or_default(),
-        match_index,
-        lag: None,
-        applied: if is_me {
-            Some(sources.raft.machine.digest())
-        } else {
-            report.as_ref().ok().and_then(reported_applied)
-        },
-        tls_mode: report.as_ref().map(|it| it.tls_mode.clone()).unwrap_or_default(),
-        version: match report {
-            _ if is_me => BuildInfo::current().version.to_owned(),
-            Ok(report) => report.version,
-            Err(_) => String::new(),
-        },
-    })
-}
-
-/// Describes the broken links between voters that are up.
-pub(super) fn broken_links(sources: &Collector, members: &[MemberStatus]) -> Vec<String> {
-    let up = || members.iter().filter(|member| member.voter && member.follows());
-    let pairs = up().enumerate().flat_map(|(at, a)| up().skip(at + 1).map(move |b| (a, b)));
-    let broken = pairs.filter_map(|(a, b)| {
-        let fault = sources.table.links.between(a.id, b.id)?;
-        Some(format!("between {} and {}: {}", a.name, b.name, fault.text()))
-    });
-    broken.collect()
-}
-
-/// The target voter count; 0: unlimited.
-pub(crate) fn target_voters(sources: &Collector, status: &Status) -> usize {
-    effective_target(status.members(), sources.voters.expect)
 }
 
 fn reported_applied(report: &v1::IdentifyResponse) -> Option<(u64, u128)> {

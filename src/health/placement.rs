@@ -2,20 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::Collector;
+use super::sample::Sample;
 use crate::api::cluster::Issue;
-use crate::fencing::state::NodeState;
+use crate::peers::table::PeerTable;
 
 /// A notice for each node with several voters if the other voters are no majority.
-pub(crate) fn shared_nodes(sources: &Collector, state: &NodeState) -> Vec<Issue> {
-    let status = sources.raft.status();
-    let quorum = sources.observer.quorum(&status);
+pub(crate) fn shared_nodes(sample: &Sample, own: &str, table: &PeerTable) -> Vec<Issue> {
+    let quorum = &sample.quorum;
     let mut nodes = BTreeMap::<String, Vec<u64>>::new();
     for voter in quorum.voters() {
-        let node = if voter.id == sources.raft.me {
-            state.options.node_name.clone()
+        let node = if voter.id == sample.me {
+            own.to_owned()
         } else {
-            sources.table.node_name(voter.id).unwrap_or_default()
+            table.node_name(voter.id).unwrap_or_default()
         };
         nodes.entry(node).or_default().push(voter.id);
     }
@@ -23,8 +22,9 @@ pub(crate) fn shared_nodes(sources: &Collector, state: &NodeState) -> Vec<Issue>
         !node.is_empty() && ids.len() > 1 && !quorum.is_majority(|it| !ids.contains(&it.id))
     });
     let notice = |(node, ids): (String, Vec<u64>)| {
-        let mut names: Vec<_> = ids.into_iter().map(|id| status.name_of(id)).collect();
-        names.sort();
+        let mut names: Vec<_> =
+            ids.into_iter().filter_map(|id| Some(&*sample.member(id)?.name)).collect();
+        names.sort_unstable();
         Issue {
             reason: "shared_node".to_owned(),
             severity: "notice".to_owned(),

@@ -11,7 +11,6 @@ use super::error::MembershipError;
 use super::lag::lag_reason;
 use super::target::stored_target;
 use crate::pb::v1::change_members_request::Change;
-use crate::quorum::ALIVE_FOR;
 use crate::quorum::slots::{VoterSlot, slot_for};
 use crate::raft::Status;
 use crate::raft::types::{Membership, voters_of};
@@ -96,7 +95,9 @@ impl Autopilot<'_> {
         let Members { observer, policy, .. } = self.members;
         let voters = voters_of(membership, |id| observer.down_for(id));
         let mut invited = self.members.invited_learners(membership);
-        invited.retain(|id| observer.down_for(*id).is_none_or(|time| time < ALIVE_FOR));
+        invited.retain(|id| {
+            observer.down_for(*id).is_none_or(|time| time < self.members.raft.timing.alive_for())
+        });
         let target = self.members.target_voters(membership);
         let stable = self.caught_up.iter().filter(|(_, since)| since.elapsed() >= STABLE_FOR);
         let slots = stable.filter_map(|(id, _)| {

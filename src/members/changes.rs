@@ -20,7 +20,7 @@ use crate::peers::connections::PeerPool;
 use crate::peers::table::PeerTable;
 use crate::peers::transport::{Call, Lane, Peer};
 use crate::quorum::slots::Policy;
-use crate::quorum::{ALIVE_FOR, Objection, Quorum};
+use crate::quorum::{Objection, Quorum};
 use crate::raft::error::Unavailable;
 use crate::raft::node::leader::Leader;
 use crate::raft::types::{Membership, MembershipChange, NodeId};
@@ -38,6 +38,8 @@ const NO_LEADER: &str =
     "the cluster has no known leader; if this persists, start its other members, with their disks";
 const TOO_FEW: &str =
     "too few voters respond to the leader: start its other members, with their disks";
+/// How long the members have to respond before a change is judged without them.
+const EVIDENCE_WAIT: Duration = Duration::from_secs(2);
 /// Pause before a change is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -247,6 +249,7 @@ impl Members {
         let (start, table) = (Instant::now(), &self.table);
         // Only a probe shows that a voter has just begun to stop.
         table.request_probe();
+        self.raft.send_heartbeat().await;
         loop {
             let waited = start.elapsed();
             let known = self.observer.quorum(&self.raft.status());
@@ -259,7 +262,7 @@ impl Members {
             if is_safe(&known, &probed) {
                 return Ok(Ok(fresh));
             }
-            if waited >= ALIVE_FOR {
+            if waited >= EVIDENCE_WAIT {
                 return Ok(Err(fresh));
             }
             tokio::time::sleep(RETRY_PAUSE).await;

@@ -9,7 +9,6 @@ use super::target::{members_with_target, raise_target, stored_target};
 use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
 use crate::peers::transport::{CallError, Lane, check_version};
-use crate::quorum::ALIVE_FOR;
 use crate::raft::Status;
 use crate::raft::types::{Member, Membership, MembershipChange, NodeId};
 
@@ -127,7 +126,7 @@ impl Members {
         let mut lost: Vec<(Duration, u64)> = learners
             .difference(&replaced)
             .filter_map(|id| Some((self.observer.down_for(*id)?, *id)))
-            .filter(|(down_for, _)| *down_for >= ALIVE_FOR)
+            .filter(|(down_for, _)| *down_for >= self.raft.timing.alive_for())
             .collect();
         lost.sort_unstable();
         while membership.nodes().count() - replaced.len() >= MEMBERS_MAX {

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::lag::lag_reason;
 use crate::peers::table::PeerTable;
-use crate::quorum::{ALIVE_FOR, Evidence, Fault, Quorum};
+use crate::quorum::{Evidence, Fault, Quorum};
 use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::{Observer, Raft, Status};
 use crate::telemetry::trace::{Span, key};
@@ -139,7 +139,7 @@ impl LeaderTransfer {
             // A new leader has no acknowledgements yet, so it judges by its probes.
             let failing_for = || self.table.failing_since(to).map(|since| since.elapsed());
             return Err(match status.time_since_ack(to).or_else(failing_for) {
-                Some(silence) if silence >= ALIVE_FOR => {
+                Some(silence) if silence >= self.raft.timing.alive_for() => {
                     Permanent(format!("{name} does not respond"))
                 }
                 _ => Retryable(format!("{name} has not responded yet; retry shortly")),

@@ -79,6 +79,17 @@ impl Timing {
         self.election * 2
     }
 
+    /// The age up to which a heartbeat or its acknowledgement shows that the sender is alive. Between idle
+    /// replicas, that age reaches one election timeout.
+    pub(crate) fn alive_for(self) -> Duration {
+        (self.election * 2).max(Duration::from_secs(2))
+    }
+
+    /// How long a ready replica may lack a leader, or lag behind it. Longer than an election.
+    pub(crate) fn ready_for(self) -> Duration {
+        (self.election * 4).max(Duration::from_secs(5))
+    }
+
     /// How long the response to a heartbeat still counts.
     pub(crate) fn heartbeat_timeout(self) -> Duration {
         self.election * 4

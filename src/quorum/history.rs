@@ -29,7 +29,7 @@ impl History {
         self.0.retain(|id, _| quorum.member(*id).is_some());
         for member in &quorum.members {
             let record = self.0.entry(member.id).or_default();
-            let is_silent = quorum.leader == Some(me) && !member.is_alive();
+            let is_silent = quorum.leader == Some(me) && !member.is_alive;
             let silent_since = is_silent.then(|| record.silent_since.unwrap_or(now));
             let before = if member.is_stopping { Record::default() } else { *record };
             *record = Record { silent_since, ..before };

@@ -16,5 +16,5 @@ mod tests;
 pub(crate) use fault::{Ability, Fault};
 pub(crate) use history::{History, STEADY_AFTER};
 pub(crate) use link::{LinkHealth, Progress};
-pub(crate) use model::{ALIVE_FOR, Evidence, Quorum, majority};
+pub(crate) use model::{Evidence, Quorum, majority};
 pub(crate) use operations::Objection;

@@ -5,9 +5,6 @@ use std::time::Duration;
 
 use super::fault::{Ability, Fault};
 
-/// A member that has acknowledged a heartbeat within this time is alive.
-pub(crate) const ALIVE_FOR: Duration = Duration::from_secs(2);
-
 /// How many of this many voters form a quorum.
 pub(crate) fn majority(voters: usize) -> usize {
     voters / 2 + 1
@@ -25,17 +22,13 @@ pub(crate) struct Evidence {
     pub(crate) links: BTreeMap<u64, Fault>,
     /// The age of the newest heartbeat that it has acknowledged. Only the leader knows it.
     pub(crate) last_ack: Option<Duration>,
+    /// Whether that heartbeat is recent.
+    pub(crate) is_alive: bool,
     /// Whether it has too little disk space to accept pushes as the leader.
     pub(crate) is_full: bool,
     pub(crate) is_stopping: bool,
     /// Whether its health has not lasted long enough to rely on it.
     pub(crate) is_unsteady: bool,
-}
-
-impl Evidence {
-    pub(crate) fn is_alive(&self) -> bool {
-        self.last_ack.is_some_and(|age| age < ALIVE_FOR)
-    }
 }
 
 /// One replica's evidence about all members. A joint configuration counts as one set of voters.

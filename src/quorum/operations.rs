@@ -82,7 +82,7 @@ impl Quorum {
 
     /// The best next leader among the live voters that `rank` accepts. The rank breaks a tie.
     pub(crate) fn successor<R: Ord>(&self, rank: impl Fn(&Evidence) -> Option<R>) -> Option<u64> {
-        let others = self.voters().filter(|it| Some(it.id) != self.leader && it.is_alive());
+        let others = self.voters().filter(|it| Some(it.id) != self.leader && it.is_alive);
         let ranked = others.filter_map(|it| {
             let health = (!it.is_stopping, self.is_up(it), !it.is_unsteady);
             Some((self.ability_under(it.id), health, rank(it)?, it.id))
@@ -98,9 +98,9 @@ impl Quorum {
         let own =
             self.support(leader.id).min(Quorum { leader: None, ..self.clone() }.support(leader.id));
         let disk = leader.fault.filter(|it| matches!(it, Fault::DiskWrites | Fault::DiskReads));
-        // A leader that is cut off is replaced by an election.
-        let link = leader.links.values().copied().find(|it| it.leaves() >= Ability::Elect);
-        let fault = disk.or_else(|| link.filter(|_| (Ability::Elect..theirs).contains(&own)));
+        // A live voter acknowledges heartbeats, so no election would replace this leader.
+        let link = leader.links.values().copied().max_by_key(|it| it.leaves());
+        let fault = disk.or_else(|| link.filter(|_| own < theirs));
         fault.filter(|_| {
             voter.fault.is_none() && theirs >= Ability::Commit && self.can_take_over(voter)
         })

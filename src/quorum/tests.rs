@@ -26,6 +26,7 @@ fn cluster(kinds: &str) -> Quorum {
             _ => None,
         },
         last_ack: (!"-?.w".contains(kind)).then_some(Duration::ZERO),
+        is_alive: !"-?.w".contains(kind),
         is_full: "fn".contains(kind),
         is_stopping: kind == 'x',
         is_unsteady: kind == '~',
@@ -264,4 +265,18 @@ fn members_count_as_silent_only_beside_a_majority_that_responds() {
     {
         assert_eq!(cluster(kinds).silent_members(Duration::from_secs(1)), silent, "{kinds}");
     }
+}
+
+#[test]
+fn a_leader_that_a_majority_cannot_call_steps_down() {
+    let blocked = |kinds, links: &[_]| {
+        let quorum = broken(cluster(kinds), links, Fault::Unreachable);
+        quorum.reason_to_step_down(&quorum.members[1])
+    };
+    assert_eq!(blocked("+++", &[(0, 1), (0, 2)]), Some(Fault::Unreachable));
+    assert_eq!(blocked("+++++", &[(0, 1), (0, 2), (0, 3)]), Some(Fault::Unreachable));
+    assert_eq!(blocked("+++", &[(0, 1)]), None);
+    assert_eq!(blocked("+++++", &[(0, 1), (0, 2)]), None);
+    // No other voter would have a quorum.
+    assert_eq!(blocked("++-", &[(0, 1), (0, 2)]), None);
 }

@@ -87,6 +87,7 @@ impl Engine {
             disk: disk.clone(),
             space: space.clone(),
             history: Mutex::default(),
+            pending: Mutex::default(),
             is_stopping: false.into(),
             started_at: Instant::now(),
         });
@@ -114,9 +115,16 @@ impl Engine {
         let housekeeper =
             Housekeeper { raft: raft.clone(), space, store, logged, snapshots, policy };
         let housekeeping = Mutex::new(Some(spawn(housekeeper.run())));
-        let voter = Voter { raft: raft.clone(), votes, disk, exits };
-        let reader = Reader::start(raft.clone());
-        Ok(Engine { raft, reader, observer, voter, follower, writer, housekeeping, tasks })
+        Ok(Engine {
+            reader: Reader::start(raft.clone()),
+            voter: Voter { raft: raft.clone(), votes, disk, exits },
+            raft,
+            observer,
+            follower,
+            writer,
+            housekeeping,
+            tasks,
+        })
     }
 
     /// Stops Raft, then flushes the state and closes the log. Fails if the disk hangs on the log.

@@ -50,12 +50,12 @@ impl Link {
 
 /// Checks the links, and shares this replica's view of them.
 pub(crate) async fn run(raft: Arc<Raft>, observer: Arc<Observer>) {
-    let Observer { peers, table, disk, history, .. } = &*observer;
+    let Observer { peers, table, disk, .. } = &*observer;
     let mut ticks = raft.ticks.every(MONITOR_INTERVAL);
     let mut links = BTreeMap::<u64, Link>::new();
     loop {
         let now = ticks.tick().await;
-        let status = Status::new(&raft.inner.metrics().borrow_watched());
+        let status = Status::new(&raft.inner.metrics().borrow_watched(), raft.timing);
         let members = status.members();
         let others = || members.nodes().filter(|(id, _)| **id != status.me);
         let fault = |link: &Link| link.health.fault(status.is_leader());
@@ -114,8 +114,7 @@ pub(crate) async fn run(raft: Arc<Raft>, observer: Arc<Observer>) {
             (link.check, link.sent) =
                 (Some(AbortOnDropHandle::new(check)), Some((now, view.clone())));
         }
-        let quorum = observer.quorum(&status);
-        history.lock().observe(&quorum, raft.me, now.into_std());
+        observer.observe(&status, now);
     }
 }
 

@@ -24,11 +24,28 @@ pub(crate) struct Observer {
     pub(super) disk: DiskMonitor,
     pub(super) space: Arc<DiskSpace>,
     pub(super) history: Mutex<History>,
+    /// While a leader has entries to commit: its commit index, and since when that has not advanced.
+    pub(super) pending: Mutex<Option<(u64, Instant)>>,
     pub(crate) is_stopping: AtomicBool,
     pub(crate) started_at: Instant,
 }
 
 impl Observer {
+    /// Records what changes over time. The link monitor calls this at each tick.
+    pub(super) fn observe(&self, status: &Status, now: Instant) {
+        let quorum = self.quorum(status);
+        self.history.lock().observe(&quorum, status.me, now.into_std());
+        let (mut pending, committed) = (self.pending.lock(), status.commit_index());
+        let before = pending.filter(|(then, _)| *then == committed);
+        let is_waiting = status.is_leader() && status.last_index > Some(committed);
+        *pending = is_waiting.then(|| before.unwrap_or((committed, now)));
+    }
+
+    /// How long this leader's entries have waited without any commit.
+    pub(crate) fn uncommitted(&self) -> Duration {
+        self.pending.lock().map_or(Duration::ZERO, |(_, since)| since.elapsed())
+    }
+
     /// Describes why this replica cannot accept entries from a leader; empty if it can.
     pub(crate) fn follow_error(&self, status: &Status) -> String {
         let faults: Vec<_> =
@@ -78,6 +95,7 @@ impl Observer {
         Evidence {
             fault: self.own_faults(status).next(),
             last_ack: Some(Duration::ZERO),
+            is_alive: true,
             is_full: self.space.check().is_err(),
             is_stopping: self.is_stopping.load(Ordering::Relaxed),
             ..Evidence::default()
@@ -89,13 +107,14 @@ impl Observer {
         let acked_at = last_ack.and_then(|age| Instant::now().checked_sub(age));
         let reported = self.table.evidence(id, acked_at);
         let is_silent = reported.as_ref().is_none_or(|it| it.fault == Some(Fault::Unreachable));
-        let mut evidence = Evidence { last_ack, ..reported.unwrap_or_default() };
+        let mut evidence =
+            Evidence { last_ack, is_alive: status.is_alive(id), ..reported.unwrap_or_default() };
         // On a lossy link, probes can time out while heartbeats or forwarded pushes get responses.
         let forwards =
             || !status.is_leader() && self.peers.has_just_responded(id, &member.address, Lane::Log);
         if is_silent {
-            evidence.fault = (!evidence.is_alive() && !forwards())
-                .then(|| self.peers.why_silent(&member.address));
+            evidence.fault =
+                (!evidence.is_alive && !forwards()).then(|| self.peers.why_silent(&member.address));
         }
         evidence
     }

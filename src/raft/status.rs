@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::network::followers::time_since_ack;
 use super::types::{LogId, Membership, Metrics, NodeId, StoredMembership, Vote};
-use crate::quorum::ALIVE_FOR;
+use crate::peers::timings::Timing;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Status {
@@ -26,10 +26,11 @@ pub(crate) struct Status {
     pub(crate) committed_membership: Arc<StoredMembership>,
     /// On a leader, the results of `time_since_ack` and `matched` for each member.
     followers: BTreeMap<u64, (Option<Duration>, Option<LogId>)>,
+    alive_for: Duration,
 }
 
 impl Status {
-    pub(super) fn new(metrics: &Metrics) -> Status {
+    pub(super) fn new(metrics: &Metrics, timing: Timing) -> Status {
         let followers = metrics.replication.iter().flatten();
         let followers = followers.map(|(id, last)| (*id, (time_since_ack(metrics, *id), *last)));
         Status {
@@ -44,6 +45,7 @@ impl Status {
             membership: Arc::clone(&metrics.membership_config),
             committed_membership: Arc::clone(&metrics.committed_membership_config),
             followers: followers.collect(),
+            alive_for: timing.alive_for(),
         }
     }
 
@@ -80,7 +82,7 @@ impl Status {
 
     /// Whether a member has recently responded to this leader's heartbeats.
     pub(crate) fn is_alive(&self, id: u64) -> bool {
-        self.time_since_ack(id).is_some_and(|silence| silence < ALIVE_FOR)
+        self.time_since_ack(id).is_some_and(|silence| silence < self.alive_for)
     }
 
     /// The last log entry that this leader knows to be replicated to a member.

@@ -8,7 +8,6 @@ use tokio::time::Instant;
 use super::Replica;
 use super::read::{self, Consistency, ReadResult};
 use super::running::Running;
-use super::timeouts::diagnose;
 use crate::group::change::Mutation;
 use crate::group::{BatchFormat, Footprint, View};
 use crate::members::changes::MembershipRequest;
@@ -56,7 +55,7 @@ impl Replica {
         self.local().mark_served([&mutation.change]);
         let started = Instant::now();
         let proposed = running.proposer.propose(mutation, deadline).await;
-        proposed.map_err(|err| diagnose(&running, &self.state(), started, err))
+        proposed.map_err(|err| self.explain(&running, started, err))
     }
 
     /// Commits several changes in their order, and returns the result of each.
@@ -70,9 +69,7 @@ impl Replica {
         self.local().mark_served(mutations.iter().map(|it| &it.change));
         let started = Instant::now();
         let results = running.proposer.propose_in_order(mutations, deadline).await.into_iter();
-        Ok(results
-            .map(|it| it.map_err(|err| diagnose(&running, &self.state(), started, err)))
-            .collect())
+        Ok(results.map(|it| it.map_err(|err| self.explain(&running, started, err))).collect())
     }
 
     /// The log format of the cluster. A change that is proposed now gets this one, or a newer one.
@@ -93,7 +90,7 @@ impl Replica {
         let running = self.wait_until_running(deadline).await?;
         let started = Instant::now();
         let result = read::read(&running, consistency, deadline).await;
-        result.map_err(|err| diagnose(&running, &self.state(), started, err))
+        result.map_err(|err| self.explain(&running, started, err))
     }
 
     /// Replaces a stale read with a current one, if the leader confirms that soon.
@@ -147,6 +144,12 @@ impl Replica {
         };
         let request = MembershipRequest { by_operator: true, force, ..change.into() };
         running()?.members.change(request, deadline).await
+    }
+
+    /// Gives the timeout of a request that began at `started` its cause.
+    fn explain(&self, running: &Running, started: Instant, error: Unavailable) -> Unavailable {
+        let is_timeout = matches!(error, Unavailable::NoQuorum(_) | Unavailable::Timeout(_));
+        if is_timeout { self.verdict(running).explain(error, started.elapsed()) } else { error }
     }
 
     /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.

@@ -19,7 +19,6 @@ pub(crate) mod start;
 pub(crate) mod status;
 #[cfg(test)]
 pub(crate) mod tests;
-mod timeouts;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Replica;
-use crate::health::members::target_voters;
 
 /// How often the need is evaluated. The peers' reports change once per probe.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -43,6 +42,6 @@ impl Replica {
             }
         }
         !self.is_leaving()
-            && quorum.must_wait(me, &lost, &later, target_voters(&running.health, &status))
+            && quorum.must_wait(me, &lost, &later, running.members.target_voters(status.members()))
     }
 }

@@ -76,6 +76,7 @@ async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailab
         return Ok(running.raft.status().term);
     }
     let ReadIndex { index, term } = running.engine.reader.read_index(deadline).await?;
+    running.health.outcomes.record_read();
     let span = Span::child_of_current("wait for apply");
     span.set_log_id(index, term);
     span.end(running.raft.wait_for_applied(index, deadline).await)?;

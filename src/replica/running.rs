@@ -10,8 +10,9 @@ use tokio::task::JoinHandle;
 use crate::api::cluster::Failover;
 use crate::fencing::processes::ProcessTable;
 use crate::fencing::state::NodeState;
-use crate::health::Collector;
-use crate::health::stall::StallMonitor;
+use crate::health::members::MemberView;
+use crate::health::sample::Collector;
+
 use crate::limits::Limits;
 use crate::members::autopilot::{self, CleanUp};
 use crate::members::changes::{FaultHook, Members};
@@ -81,10 +82,11 @@ pub(super) struct Running {
     /// The number of leader changes observed.
     pub(super) leader_changes: AtomicU64,
     pub(super) last_failover: Mutex<Option<Failover>>,
-    tasks: [JoinHandle<()>; 5],
+    tasks: [JoinHandle<()>; 4],
 }
 
 impl Running {
+    #[expect(clippy::too_many_lines, reason = "wiring without logic")]
     pub(super) async fn start(
         recovered: Recovered,
         options: Options,
@@ -95,6 +97,7 @@ impl Running {
             blocking::in_place(|| DowngradeWindow::read(&recovered, options.downgrade_window))?;
         let state = recovered.state_store(recovered.log_store());
         let Recovered { identity, log, logged, snapshots, .. } = recovered;
+        let request_timeout = options.limits.request_timeout;
         let peers = Arc::new(PeerPool::new(options.transport, route));
         let (disk, space) =
             (DiskMonitor::default(), Arc::new(DiskSpace::new(options.limits.disk_free_bytes)));
@@ -141,24 +144,27 @@ impl Running {
             invited: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
         });
-        let stall = StallMonitor::default();
+
         let tasks = [
             spawn(autopilot::run(members.clone(), options.clean_up)),
             spawn(step_down::run(transfer, space.clone())),
-            spawn(stall.clone().run(raft.clone())),
             spawn(expiry::run(time.clone(), capacities.clone(), proposer.clone())),
             spawn(upkeep::run(formats.clone(), capacities.clone(), proposer.clone())),
         ];
         let health = Collector {
             raft: raft.clone(),
+            outcomes: proposer.outcomes.clone(),
+            members: MemberView {
+                observer: observer.clone(),
+                capacities,
+                policy: options.voters,
+                clock: time.clock.clone(),
+            },
             observer,
             table,
             processes,
             space,
-            capacities,
-            voters: options.voters,
-            clock: time.clock.clone(),
-            stall,
+            request_timeout,
             join_error: Mutex::default(),
         };
         Ok(Running {
@@ -212,7 +218,7 @@ impl Running {
         state: &NodeState,
         stored: v1::IdentifyResponse,
     ) -> v1::IdentifyResponse {
-        let Collector { observer, table, space, stall, .. } = &self.health;
+        let Collector { observer, table, space, outcomes, .. } = &self.health;
         let status = self.raft.status();
 
         let membership = status.members();
@@ -247,8 +253,8 @@ impl Running {
             cannot_follow: observer.follow_error(&status),
             fault: observer.own_faults(&status).next().map(i32::from),
             disk_full: space.check().is_err(),
-            uncommitted_ms: convert::millis(stall.duration()),
-            commits_slowly: stall.is_slow(),
+            uncommitted_ms: convert::millis(observer.uncommitted()),
+            commits_slowly: status.is_leader() && outcomes.recent().is_slow,
             measured_capacity: memory::measured_capacity(),
             ..stored
         }

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::Replica;
 use super::running::Running;
 use super::status::{self, ClusterStatus};
 use crate::api::cluster::{Heartbeats, Issue};
-use crate::health::diagnosis::Finding;
 use crate::health::logger::HealthLogger;
 use crate::health::placement::shared_nodes;
-use crate::health::ready::{self, Health};
-use crate::health::{current_issues, log_issues, stale};
+use crate::health::ready::Health;
+use crate::health::verdict::Verdict;
 use crate::pb::v1;
 use crate::runtime::blocking;
 use crate::runtime::task::spawn;
@@ -27,32 +28,40 @@ impl Replica {
         let (state, uptime_ms) = (self.state(), Some(self.peer_table().uptime.now_ms()));
         let stored = v1::IdentifyResponse { uptime_ms, ..state.describe(self.processes()) };
         let Some(running) = self.maybe_running() else { return stored };
-        let ready = self.health().ready.iter().all(|check| check.ok);
+        let Verdict { health, lacks_quorum, .. } = self.verdict(&running);
         let stopping_since_nanos = self.stopping_since().map(|at| at.0);
-        v1::IdentifyResponse { ready, stopping_since_nanos, ..running.describe(&state, stored) }
+        v1::IdentifyResponse {
+            ready: health.is_ready(),
+            lacks_quorum,
+            stopping_since_nanos,
+            ..running.describe(&state, stored)
+        }
+    }
+
+    pub(super) fn verdict(&self, running: &Running) -> Verdict {
+        let failure = self.inner.failure.borrow().clone();
+        let leaving = self.is_leaving().then_some("this replica is about to be removed");
+        let drain_reason =
+            self.is_stopping().then_some("this replica is shutting down").or(leaving);
+        Verdict::new(running.health.sample(&self.state(), failure, drain_reason))
     }
 
     /// The results for `/-/healthy` and `/-/ready`.
     pub(crate) fn health(&self) -> Health {
-        let failure = self.inner.failure.borrow().clone();
-        let drain_reason = match (self.is_stopping(), self.is_leaving()) {
-            (true, _) => Some("this replica is shutting down"),
-            (false, true) => Some("this replica is about to be removed"),
-            (false, false) => None,
-        };
         match self.maybe_running() {
-            Some(running) => {
-                ready::from_running(&running.health, failure, drain_reason, &self.state())
-            }
-            None => ready::starting(&self.why_not_running(), failure),
+            Some(running) => self.verdict(&running).health,
+            None => Health::starting(self.why_not_running(), self.inner.failure.borrow().clone()),
         }
+    }
+
+    fn shared_nodes(&self, verdict: &Verdict) -> Vec<Issue> {
+        shared_nodes(&verdict.sample, &self.state().options.node_name, self.peer_table())
     }
 
     /// Like [`Replica::health`], but stays ready without a quorum while the state is at most `max` old.
     pub(crate) fn health_for_stale_reads(&self, max: Duration) -> Health {
-        let health = self.health();
-        let Some(running) = self.maybe_running() else { return health };
-        stale::relax(health, &running.health, &self.state(), max)
+        let Some(running) = self.maybe_running() else { return self.health() };
+        self.verdict(&running).health_for_stale_reads(max)
     }
 
     /// The progress of the log format upgrade; `None`: Raft is not running.
@@ -64,8 +73,9 @@ impl Replica {
     pub(crate) fn status(&self) -> ClusterStatus {
         let mut status = match self.maybe_running() {
             Some(running) => {
-                let notices = shared_nodes(&running.health, &self.state());
-                let mut status = status::from_running(&running, self.health_issues(&running));
+                let verdict = self.verdict(&running);
+                let notices = self.shared_nodes(&verdict);
+                let mut status = status::from_running(&running, verdict);
                 for me in status.members.iter_mut().filter(|it| it.id == running.identity.node) {
                     self.state().options.tls_mode().clone_into(&mut me.tls_mode);
                 }
@@ -100,22 +110,14 @@ impl Replica {
         self.maybe_running().and_then(|running| status::heartbeats(&running)).unwrap_or_default()
     }
 
-    /// The current health issues, worst first.
-    fn health_issues(&self, running: &Running) -> Vec<Finding> {
-        let failure = self.inner.failure.borrow().clone();
-        current_issues(&running.health, failure.as_deref(), &self.state())
-    }
-
     /// The Raft and storage gauges of the self-metrics.
     pub(crate) fn gauges(&self) -> StateGauges {
         // Measuring sizes on disk blocks.
         blocking::in_place(|| {
             let gauges = if let Some(running) = self.maybe_running() {
-                let has_shared_node = !shared_nodes(&running.health, &self.state()).is_empty();
-                StateGauges {
-                    has_shared_node,
-                    ..status::gauges(&running, &self.health_issues(&running))
-                }
+                let verdict = self.verdict(&running);
+                let has_shared_node = !self.shared_nodes(&verdict).is_empty();
+                StateGauges { has_shared_node, ..status::gauges(&running, &verdict) }
             } else {
                 let health_issues = self.status().troubles.iter().map(|it| it.issue).collect();
                 StateGauges { health_issues, ..StateGauges::default() }
@@ -140,7 +142,7 @@ impl Replica {
         self.maybe_running().is_some_and(|current| Arc::ptr_eq(&current, running))
     }
 
-    /// Spawns a task that logs health issues for as long as the current Raft instance runs.
+    /// Spawns a task that checks a silent leader and logs health issues, for as long as the current Raft instance runs.
     pub(super) fn spawn_health_logger(&self) {
         let replica = self.clone();
         spawn(async move {
@@ -150,7 +152,19 @@ impl Replica {
             // A failure is logged once, when the process exits.
             let has_failed = || replica.inner.failure.borrow().is_some();
             while replica.is_current(&running) && !replica.is_stopping() && !has_failed() {
-                log_issues(&mut logger, &running.health, &replica.state());
+                logger.log(&replica.verdict(&running).conditions, Instant::now());
+                // A replica that receives no heartbeats may still reach the leader. A read shows that.
+                if running
+                    .health
+                    .silence()
+                    .is_none_or(|it| it > running.raft.timing.alive_for() / 4)
+                {
+                    let deadline = Instant::now() + HEALTH_LOG_INTERVAL / 2;
+                    if running.engine.reader.read_index(deadline).await.is_ok() {
+                        running.health.outcomes.record_read();
+                    }
+                }
+
                 ticks.tick().await;
             }
         });

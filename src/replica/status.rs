@@ -7,9 +7,10 @@ use super::running::Running;
 use crate::api::cluster::{Failover, Heartbeats, Issue};
 use crate::fencing::processes::ProcessTable;
 use crate::fencing::state::{NodeState, Phase};
-use crate::health::diagnosis::Finding;
-use crate::health::members::{MemberStatus, Role, members, target_voters};
-use crate::quorum::{ALIVE_FOR, Ability, Fault};
+use crate::health::finding::Finding;
+use crate::health::members::{MemberStatus, Role};
+use crate::health::verdict::Verdict;
+use crate::quorum::Fault;
 use crate::telemetry::{HealthIssue, StateGauges};
 use crate::write::capacity::Capacity;
 use crate::write::upgrade::UpgradePhase;
@@ -69,16 +70,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) stored_members: Vec<MemberStatus>,
 }
 
-/// The health issues that mean that this replica has no usable leader.
-const LEADERLESS: &[HealthIssue] =
-    &[HealthIssue::NoLeader, HealthIssue::NoQuorum, HealthIssue::Removed];
-
-fn has(troubles: &[Finding], issues: &[HealthIssue]) -> bool {
-    troubles.iter().any(|finding| issues.contains(&finding.issue))
-}
-
 /// The status of a replica that runs Raft.
-pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
+pub(super) fn from_running(running: &Running, verdict: Verdict) -> ClusterStatus {
     // Read the lowest index first, so that they stay ordered while all of them advance.
     let purged = running.log.purged_index();
     let snapshot = running.snapshots.newest().map_or(0, |file| file.index);
@@ -88,22 +81,10 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
     let last = running.log.last_index().unwrap_or(0).max(snapshot);
     let vote_term = status.vote.leader_id.term;
     let log = LogStatus { purged, snapshot, committed, last, vote_term };
-    let is_removed = has(&troubles, &[HealthIssue::Removed]);
-    let mut members = members(&running.health, &status);
-    members.retain(|member| !is_removed || member.id != running.identity.node);
-    let quorum = running.engine.observer.quorum(&status);
-    let is_lost = |member: &MemberStatus| !member.reachable && Some(member.id) == status.leader;
-    let is_led = !members.iter().any(is_lost)
-        && running.raft.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
-    // Health issues allow time for an election, which only a quorum can hold.
-    let has_quorum = (is_led || quorum.ability() >= Ability::Elect) && !has(&troubles, LEADERLESS);
-    for member in members.iter_mut().filter(|it| !has_quorum && it.voter && is_lost(it)) {
-        member.role = Role::Follower;
-    }
-    let leader = status.leader.filter(|_| has_quorum);
-    let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.issue.is_critical());
+    let healthy = verdict.is_healthy();
+    let Verdict { sample, conditions, leader, .. } = verdict;
     // A joining replica hears from the leader before it knows the members.
-    let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
+    let leader = leader.and_then(|id| sample.members.iter().find(|member| member.id == id));
     ClusterStatus {
         replica: running.identity.name.clone(),
         cluster_id: Some(running.identity.cluster),
@@ -115,12 +96,12 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
         digest,
         checkpoint: running.raft.machine.checkpoint(),
         log: Some(log),
-        memory: running.health.capacities.smallest().if_limited(),
+        memory: sample.memory,
         healthy,
-        voters_wanted: target_voters(&running.health, &status) as u64,
-        failure_tolerance: if healthy { quorum.failure_tolerance() as u64 } else { 0 },
-        troubles,
-        members,
+        voters_wanted: sample.target_voters as u64,
+        failure_tolerance: if healthy { sample.quorum.failure_tolerance() as u64 } else { 0 },
+        troubles: conditions.raised,
+        members: sample.members,
         ..ClusterStatus::default()
     }
 }
@@ -197,13 +178,14 @@ fn stored_members(state: &NodeState, peers: &ProcessTable) -> Vec<MemberStatus> 
 }
 
 /// The Raft and storage gauges of the self-metrics.
-pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
+pub(super) fn gauges(running: &Running, verdict: &Verdict) -> StateGauges {
     let view = running.raft.machine.view();
     let status = running.raft.status();
     let log = running.disk.is_readable().then(|| running.log.stats().ok()).flatten();
     let snapshot = running.snapshots.newest();
     let upgrade = running.formats.status();
-    let members = members(&running.health, &status);
+    let Verdict { sample, conditions, leader, .. } = verdict;
+    let members = &sample.members;
     let count = |matches: fn(&MemberStatus) -> bool| {
         members.iter().filter(|member| matches(member)).count() as u64
     };
@@ -213,17 +195,16 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         term: status.term,
         leader_changes: running.leader_changes.load(Ordering::Relaxed),
         is_leader: status.is_leader(),
-        has_leader: status.leader.is_some()
-            && !has(troubles, LEADERLESS)
-            && !has(troubles, &[HealthIssue::LeaderUnreachable, HealthIssue::NoCluster]),
+        has_leader: leader.is_some()
+            && conditions.find(&[HealthIssue::LeaderUnreachable, HealthIssue::NoCluster]).is_none(),
         members: count(|_| true),
         member_faults: faults.collect(),
         voters: count(|member| member.voter),
         voters_reachable: count(|member| member.voter && member.follows()),
-        voters_wanted: target_voters(&running.health, &status) as u64,
-        uncommitted: running.health.stall.duration(),
-        health_issues: troubles.iter().map(|finding| finding.issue).collect(),
-        staleness: running.raft.staleness(),
+        voters_wanted: sample.target_voters as u64,
+        uncommitted: running.engine.observer.uncommitted(),
+        health_issues: conditions.raised.iter().map(|finding| finding.issue).collect(),
+        staleness: sample.staleness,
         oldest_request_age: view.oldest_request_at().map(|at| running.time.clock.now().since(at)),
         groups: view.group_count(),
         series: view.series_count(),
@@ -238,8 +219,8 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         snapshot_last_bytes: snapshot.map(|file| file.bytes),
         disk_free_bytes: running.health.space.free(),
         disk_reserve_bytes: running.health.space.reserve(),
-        memory_used: Some(running.health.capacities.smallest().used()),
-        memory_capacity: running.health.capacities.smallest().if_limited().map(|it| it.total()),
+        memory_used: Some(running.members.capacities.smallest().used()),
+        memory_capacity: sample.memory.map(|it| it.total()),
         log_format: Some(upgrade.format.number()),
         downgrade_window_left: match upgrade.phase {
             UpgradePhase::Finished => Some(Duration::ZERO),

@@ -30,7 +30,7 @@ use self::listen::{Listeners, bind};
 use crate::auth;
 use crate::fencing::state::ClusterOptions;
 use crate::grpc;
-use crate::health::diagnosis::OPEN_PORT_REMEDY;
+use crate::health::conditions::OPEN_PORT_REMEDY;
 use crate::http;
 use crate::limits::FILES_RESERVED;
 use crate::members::autopilot::CleanUp;

@@ -46,6 +46,7 @@ const CLOCK_WAIT: Duration = Duration::from_secs(2);
 /// expires during the attempt, so without a margin no batch would be written.
 const LATE_MAX: Duration = Duration::from_millis(100);
 const NO_QUORUM: &str = "the leader cannot reach a quorum";
+const NO_SPACE: &str = "too few of the reachable voters have free disk space";
 const NO_MEMORY: &str = "earlier pushes are using the memory for log entries (--limits.memory)";
 
 /// Returns the limits that are currently configured for a job. It must not block.
@@ -101,7 +102,9 @@ impl Committer {
                 Some(format) => self.attempt(leader, format, &waiting, copies, deadline).await,
                 None => self.retry_after_probe(waiting.len()),
             };
-            detail = attempt.detail;
+            if !attempt.detail.is_empty() {
+                detail = attempt.detail;
+            }
             let mut retries = Vec::new();
             for (mut one, result) in waiting.into_iter().zip(attempt.results) {
                 match result {
@@ -233,9 +236,13 @@ impl Committer {
             memory.hold_until_applied(&self.raft);
         }
         let mut results = written.results.into_iter();
+        let lacks_space =
+            |it: &Verdict| matches!(it, Verdict::NoSpace(MutationResult::Retry { .. }));
+        let detail =
+            if verdicts.iter().any(lacks_space) { NO_SPACE.to_owned() } else { written.detail };
         let position = self.raft.machine.last_applied().index_and_term();
         let results = verdicts.into_iter().map(|it| it.result(&mut results, position)).collect();
-        Attempt { results, detail: written.detail }
+        Attempt { results, detail }
     }
 
     /// Admits the changes for which the leader's disk and those of a quorum have space, and reserves it.

@@ -13,6 +13,7 @@ pub(crate) mod committer;
 pub(crate) mod expiry;
 pub(crate) mod format;
 mod growth;
+pub(crate) mod outcomes;
 mod pending;
 pub(crate) mod proposer;
 mod spans;

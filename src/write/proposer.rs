@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::attempt::Applied;
 use super::batch::{Batch, Run, split_into_runs};
 use super::committer::Committer;
+use super::outcomes::Outcomes;
 use super::pending::PendingChange;
 use super::spans::{self, ChangeTrace};
 use crate::group::RequestId;
@@ -47,6 +48,7 @@ pub(crate) struct Proposer {
     queue: mpsc::Sender<Run>,
     /// Deletions by selector are proposed one at a time, so that no push waits for more than one of them.
     selector_permit: Arc<Semaphore>,
+    pub(crate) outcomes: Arc<Outcomes>,
 }
 
 impl Proposer {
@@ -61,7 +63,7 @@ impl Proposer {
     }
 
     fn new(queue: mpsc::Sender<Run>) -> Proposer {
-        Proposer { queue, selector_permit: Arc::new(Semaphore::new(1)) }
+        Proposer { queue, selector_permit: Arc::new(Semaphore::new(1)), outcomes: Arc::default() }
     }
 
     /// Commits the mutation of the current request and returns its outcome.
@@ -160,6 +162,8 @@ impl Proposer {
         } else {
             None
         };
+        let is_push = mutations.first().is_some_and(|it| it.change.families().is_some());
+        let waiting = self.outcomes.begin();
         for (at, mutation) in mutations.into_iter().enumerate() {
             let (reply, response) = oneshot::channel();
             let trace = roots.get(at).map(ChangeTrace::child_of).unwrap_or_default();
@@ -177,12 +181,15 @@ impl Proposer {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown),
             Err(_) => Err(Unavailable::NoQuorum("the proposal queue is full".to_owned())),
         };
-        if let Err(error) = sent {
-            return vec![Err(error); responses.len()];
-        }
         let mut results = Vec::with_capacity(responses.len());
         for response in responses {
-            results.push(wait_for(response, deadline).await);
+            results.push(match &sent {
+                Ok(()) => wait_for(response, deadline).await,
+                Err(error) => Err(error.clone()),
+            });
+        }
+        if let Some(first) = results.first() {
+            waiting.end(first, is_push);
         }
         results
     }

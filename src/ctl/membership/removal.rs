@@ -11,7 +11,9 @@ use crate::ctl::args::Format;
 use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure, table};
-use crate::quorum::{ALIVE_FOR, Ability, Quorum, majority};
+use crate::quorum::{Ability, Quorum, majority};
+
+const SETTLE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Which members stay and which are removed, according to one replica's view of the cluster.
 pub(in crate::ctl) struct RemovalPlan {
@@ -68,7 +70,7 @@ impl RemovalPlan {
         plan: impl Fn(&Cluster) -> RemovalPlan,
         check: impl Fn(&RemovalPlan) -> Result<(), Failure>,
     ) -> RemovalPlan {
-        let deadline = Instant::now() + ALIVE_FOR.min(cluster.timeout);
+        let deadline = Instant::now() + SETTLE_TIMEOUT.min(cluster.timeout);
         let mut endpoints = cluster.endpoints.clone();
         while check(&plan(cluster)).is_err() && Instant::now() < deadline {
             sleep(RETRY_PAUSE).await;

@@ -97,7 +97,7 @@ impl Campaign {
                     break;
                 }
                 if attempt == 0 {
-                    let leader = Status::new(&metrics).name_of(leader.leader_id.node_id);
+                    let leader = self.raft.status().name_of(leader.leader_id.node_id);
                     tracing::info!(
                         leader,
                         "the leader appears to have exited; starting an election"
@@ -164,7 +164,11 @@ impl Campaign {
 
     fn could_lead(&self, metrics: &Metrics) -> bool {
         self.observer.disk.fault().is_none()
-            && self.observer.quorum(&Status::new(metrics)).isolation(metrics.id).is_none()
+            && self
+                .observer
+                .quorum(&Status::new(metrics, self.raft.timing))
+                .isolation(metrics.id)
+                .is_none()
     }
 
     /// Lets the voters save their votes while this candidate's slow disk saves its own. Their responses

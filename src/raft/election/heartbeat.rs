@@ -10,7 +10,9 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
 use crate::raft::log::votes::Votes;
+use crate::raft::network::followers::quorum_age;
 use crate::raft::node::Raft;
+use crate::raft::node::contact::{LeaderContact, commit_known_to};
 
 /// A replica is idle once its log has not grown for this long.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
@@ -27,9 +29,14 @@ pub(crate) async fn run(raft: Arc<Raft>, votes: Votes) {
         let (is_leader, last_index) = {
             let metrics = inner.metrics();
             let metrics = metrics.borrow_watched();
+            // The last contact with a quorum bounds the staleness once this leadership is lost.
+            if let Some(at) = quorum_age(&metrics).and_then(|age| Instant::now().checked_sub(age)) {
+                let commit = commit_known_to(&metrics.vote, metrics.local_committed);
+                raft.contact.record_as_leader(LeaderContact { at, commit });
+            }
             (metrics.state.is_leader(), metrics.last_log_index)
         };
-        if is_leader && inner.trigger().heartbeat().await.is_err() {
+        if is_leader && !raft.send_heartbeat().await {
             return;
         }
         let period = pace.period(last_index, Instant::now());

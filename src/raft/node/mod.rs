@@ -11,7 +11,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::Instant;
 
-use self::contact::{ContactHistory, LeaderContact};
+use self::contact::ContactHistory;
 use self::election_timer::ElectionTimer;
 use super::error::{Error, Unavailable, raft_error};
 use super::network::followers::{Followers, quorum_age};
@@ -40,7 +40,7 @@ pub(crate) struct Raft {
 impl Raft {
     /// The status, with the newest leader that has called: a stalled disk keeps openraft from noticing it.
     pub(crate) fn status(&self) -> Status {
-        let mut status = Status::new(&self.inner.metrics().borrow_watched());
+        let mut status = Status::new(&self.inner.metrics().borrow_watched(), self.timing);
         let newer = self.election_timer.newest_leader().map(|vote| vote.leader_id);
         if let Some(newer) = newer.filter(|it| it.term > status.term) {
             (status.leader, status.term) = (Some(newer.node_id), newer.term);
@@ -113,20 +113,9 @@ impl Raft {
 
     /// Time since a quorum last acknowledged this replica as the leader; `None` if it is no leader.
     fn quorum_age(&self) -> Option<Duration> {
-        let status = self.status();
-        if !status.is_leader() {
-            return None;
-        }
-        if status.is_only_voter() {
-            return Some(Duration::ZERO);
-        }
-        let age = quorum_age(&self.inner.metrics().borrow_watched());
-        let at = Instant::now().checked_sub(age?)?;
-        // Record this as the last leader contact, in case leadership is lost. Peers and load balancers
-        // call this often enough to keep the record fresh.
-        let commit = contact::commit_known_to(&status.vote, status.committed);
-        self.contact.record_as_leader(LeaderContact { at, commit });
-        Some(at.elapsed())
+        let status = Some(self.status()).filter(Status::is_leader)?;
+        let acked = || quorum_age(&self.inner.metrics().borrow_watched());
+        status.is_only_voter().then_some(Duration::ZERO).or_else(acked)
     }
 
     #[cfg(test)]

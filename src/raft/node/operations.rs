@@ -74,6 +74,11 @@ impl Raft {
         self.inner.trigger().elect(false).await.map_err(raft_error)
     }
 
+    /// Sends the next heartbeat now, if this replica leads. Returns whether Raft still runs.
+    pub(crate) async fn send_heartbeat(&self) -> bool {
+        self.inner.trigger().heartbeat().await.is_ok()
+    }
+
     /// Starts no election for `time`, unless a leader calls and fails meanwhile.
     pub(crate) fn postpone_election(&self, time: Duration) {
         self.election_timer.postpone(time);

@@ -202,7 +202,6 @@ impl Machine {
     }
 
     /// Whether an expensive entry is being applied.
-    #[cfg(test)]
     pub(crate) fn is_applying(&self) -> bool {
         matches!(self.lock().store, Store::Lent(_))
     }

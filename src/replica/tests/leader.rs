@@ -162,3 +162,27 @@ async fn a_restarted_leader_does_not_count_its_old_term_as_a_leader_change() {
     let changes = || Some(cluster.replica(leader).gauges().leader_changes).filter(|it| *it > 0);
     assert!(eventually("a leader change", changes).await <= term(&cluster) - before);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_whose_peer_port_is_blocked_gives_way() {
+    let cluster = Cluster::new(THREE, 20_000).await;
+    let old = cluster.leader_among(THREE).await;
+    cluster.net.block(&address(old));
+    for (request, name) in (1..).zip(THREE.iter().filter(|name| **name != old)) {
+        cluster.push(name, request, "job", 1.0).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_without_heartbeats_reports_no_outage_while_it_reaches_the_leader() {
+    let cluster = Cluster::new(THREE, 20_000).await;
+    let leader = cluster.leader_among(THREE).await;
+    let deaf = THREE.iter().find(|name| **name != leader).unwrap();
+    cluster.net.block(&address(deaf));
+    let raft = &cluster.replica(deaf).running().unwrap().raft;
+    let is_silent = || raft.leaderless_for() > Some(Duration::from_secs(4));
+    eventually("the heartbeats to be missed", || is_silent().then_some(())).await;
+    let status = cluster.replica(deaf).status();
+    assert!(status.healthy, "{status:?}");
+    cluster.push(deaf, 1, "job", 1.0).await;
+}

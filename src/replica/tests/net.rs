@@ -34,6 +34,8 @@ struct Inner {
     connections: BTreeMap<String, usize>,
     /// Links (from, to) that drop everything.
     cut: BTreeSet<(String, String)>,
+    /// Addresses that reject all calls, and get the responses to their own.
+    blocked: BTreeSet<String>,
     /// Links that drop only log entries and snapshots.
     starved: BTreeSet<(String, String)>,
     /// Links on which probes time out.
@@ -81,6 +83,11 @@ impl Net {
     /// Cuts one direction for log entries and snapshots only.
     pub(super) fn cut_replication(&self, from: &str, to: &str) {
         self.inner.lock().starved.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Rejects the calls to a replica, as a firewall does. Its own calls pass.
+    pub(super) fn block(&self, address: &str) {
+        self.inner.lock().blocked.insert(address.to_owned());
     }
 
     /// Makes probes in one direction time out.
@@ -188,6 +195,9 @@ fn round_trip<T: Message + Default>(message: &T) -> T {
 
 impl Link {
     fn check_outbound(&self) -> Result<(), CallError> {
+        if self.net.inner.lock().blocked.contains(&self.to) {
+            return Err(CallError::Unreachable("the port is blocked".to_owned()));
+        }
         self.net.check_link(&self.from, &self.to, self.lane)
     }
 

@@ -161,7 +161,7 @@ label_values! {
         PeerPortOpen = "peer_port_open",
         /// This replica was removed from its cluster.
         Removed = "removed",
-        /// Several consecutive commits were slow.
+        /// Several changes in a row were slow.
         Slow = "slow",
         /// The cluster has fewer voters than it should (`voters_wanted` in the API).
         TooFewVoters = "too_few_voters",

@@ -1,8 +1,17 @@
-use super::*;
-use crate::health::logger::HealthLogger;
-use crate::health::members::Role;
-use crate::peers::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::conditions::Conditions;
+use super::logger::HealthLogger;
+use super::members::{MemberStatus, Role};
+use super::sample::{DiskState, Sample};
+use super::verdict::Verdict;
+use crate::peers::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT, Timing};
+use crate::quorum::{Evidence, Fault, Quorum};
 use crate::raft::error::Unavailable;
+use crate::telemetry::HealthIssue;
+use crate::time::clock::UnixNanos;
+use crate::write::outcomes::Recent;
 
 const GRACE: Duration = Duration::from_secs(2);
 const NOW: UnixNanos = UnixNanos(1_700_000_100_000_000_000);
@@ -42,41 +51,73 @@ fn full(number: u64) -> MemberStatus {
     MemberStatus { fault: Some(Fault::Space), detail: "disk full".to_owned(), ..member(number) }
 }
 
-fn facts_of(members: [MemberStatus; 3]) -> HealthInputs {
-    HealthInputs {
+const TIMING: Timing =
+    Timing { heartbeat: Duration::from_millis(50), election: Duration::from_millis(250) };
+const BEHIND_MAX: Duration = Duration::from_secs(5);
+
+/// What the idle follower 2 sees.
+fn facts_of(members: [MemberStatus; 3]) -> Sample {
+    let evidence = |it: &MemberStatus| Evidence {
+        id: it.id,
+        is_voter: it.voter,
+        fault: it.fault,
+        ..Evidence::default()
+    };
+    Sample {
         me: 2,
-        broken_links: Vec::new(),
-        now: NOW,
+        timing: TIMING,
         failure: None,
         removed: None,
         joining: None,
+        awaits_promotion: false,
+        drain_reason: None,
+        quorum: Quorum { leader: Some(1), members: members.iter().map(evidence).collect() },
+        leader_unreachable_for: Duration::from_secs(if members[0].reachable { 0 } else { 10 }),
         members: members.into(),
         target_voters: 3,
-        leader: Some(1),
-        is_leader: false,
-        leaderless_for: Duration::ZERO,
-        uncommitted: Duration::ZERO,
+        silence: Duration::ZERO,
+        has_seen_leader: true,
+        own: Recent::default(),
         commit_timeout: DISK_TIMEOUT,
-        is_slow: false,
+        request_timeout: Duration::from_secs(10),
+        is_applying: false,
+        uncommitted: Duration::ZERO,
+        leader_is_slow: false,
+        leader_lacks_quorum: false,
+        differing: BTreeSet::new(),
+        agreeing: [1, 3].into(),
+        staleness: Some(Duration::ZERO),
+        is_late: false,
+        disk: DiskState::Enough,
+        memory: None,
         is_unaudited: false,
         is_peer_port_open: false,
-        low_memory: None,
+        other_accepts_pushes: true,
         rejecting: BTreeMap::new(),
-        differing: BTreeSet::new(),
-        agreeing: [2, 3].into(),
-        behind: Some(Duration::ZERO),
-        disk: DiskState::Enough,
-        recovery_hint: String::new(),
+        recovery_hint: None,
         foreign: Vec::new(),
     }
 }
 
-fn findings(facts: &HealthInputs) -> Vec<(&'static str, String)> {
-    let found = diagnose(facts, GRACE);
+fn leaderless(mut sample: Sample) -> Sample {
+    sample.quorum.leader = None;
+    sample
+}
+
+fn is_ready(sample: &Sample) -> bool {
+    Verdict::new(sample.clone()).health.is_ready()
+}
+
+fn client_summary(sample: &Sample) -> String {
+    Verdict::new(sample.clone()).summary()
+}
+
+fn findings(facts: &Sample) -> Vec<(&'static str, String)> {
+    let found = Conditions::new(facts).raised;
     found.iter().map(|finding| (finding.issue.name(), finding.to_string())).collect()
 }
 
-fn check(facts: &HealthInputs, reason: &str, parts: &[&str]) {
+fn check(facts: &Sample, reason: &str, parts: &[&str]) {
     let findings = findings(facts);
     assert_eq!(findings.len(), 1, "{findings:?}");
     let (found, text) = &findings[0];
@@ -89,9 +130,9 @@ fn check(facts: &HealthInputs, reason: &str, parts: &[&str]) {
 #[test]
 fn slow_commits_and_divergence_are_reported() {
     let healthy = || facts_of([1, 2, 3].map(member));
-    check(&HealthInputs { is_slow: true, ..healthy() }, "slow", &["more than 500 ms", "disks"]);
+    check(&Sample { leader_is_slow: true, ..healthy() }, "slow", &["more than 500 ms", "disks"]);
     check(
-        &HealthInputs { differing: [2, 3].into(), ..healthy() },
+        &Sample { differing: [2, 3].into(), ..healthy() },
         "disagrees",
         &["than gate-2 and gate-3"],
     );
@@ -100,8 +141,7 @@ fn slow_commits_and_divergence_are_reported() {
 #[test]
 fn healthy_cluster_and_election_report_nothing() {
     assert_eq!(findings(&facts_of([1, 2, 3].map(member))), vec![]);
-    let election =
-        HealthInputs { leader: None, leaderless_for: GRACE, ..facts_of([1, 2, 3].map(member)) };
+    let election = leaderless(Sample { silence: GRACE, ..facts_of([1, 2, 3].map(member)) });
     assert_eq!(findings(&election), vec![]);
 }
 
@@ -117,12 +157,16 @@ fn down_member_is_reported_with_time_and_remedy() {
 #[test]
 fn a_full_disk_and_a_lost_replica_together_are_no_quorum() {
     let facts = facts_of([member(1), full(2), down(3)]);
-    // No push is pending yet: the members' own reports raise the issue.
+    // No push is pending yet: the members' own reports raise the issue at the leader, which reports it.
+    let at_leader = Sample { me: 1, ..facts.clone() };
+    check(&at_leader, "no_quorum", &["1 of 3 voters reachable"]);
+    assert!(Verdict::new(at_leader).lacks_quorum);
+    let facts = Sample { leader_lacks_quorum: true, ..facts };
     check(&facts, "no_quorum", &["1 of 3 voters reachable"]);
     let two_full =
-        HealthInputs { disk: DiskState::FullEverywhere, ..facts_of([member(1), full(2), full(3)]) };
+        Sample { disk: DiskState::FullEverywhere, ..facts_of([member(1), full(2), full(3)]) };
     check(&two_full, "no_room", &["gate-3: not replicating: disk full", "deletes"]);
-    let stuck = HealthInputs { uncommitted: GRACE * 2, ..facts };
+    let stuck = Sample { uncommitted: GRACE * 2, ..facts };
     let parts = [
         "no quorum: 1 of 3 voters reachable (gate-2: not replicating: disk full; gate-3: no response",
         "fix the reported problem on gate-2; start gate-3 again, with its disk",
@@ -133,34 +177,30 @@ fn a_full_disk_and_a_lost_replica_together_are_no_quorum() {
 
 #[test]
 fn no_quorum_advises_starting_the_down_members() {
-    let facts = HealthInputs {
-        leaderless_for: GRACE * 2,
-        leader: None,
-        ..facts_of([member(1), down(2), down(3)])
-    };
+    let facts =
+        leaderless(Sample { silence: GRACE * 2, ..facts_of([member(1), down(2), down(3)]) });
     let parts = ["1 of 3 voters reachable", "start gate-2 and gate-3 again, with their disks"];
     check(&facts, "no_quorum", &parts);
     let way_out = "too few disks are usable: run `quorumgate recover`".to_owned();
-    check(&HealthInputs { recovery_hint: way_out.clone(), ..facts }, "no_quorum", &[&way_out]);
+    check(&Sample { recovery_hint: Some(way_out.clone()), ..facts }, "no_quorum", &[&way_out]);
 }
 
 #[test]
 fn no_leader_is_distinguished_from_no_quorum() {
-    let silent =
-        HealthInputs { leaderless_for: GRACE * 2, leader: None, ..facts_of([1, 2, 3].map(member)) };
+    let silent = leaderless(Sample { silence: GRACE * 2, ..facts_of([1, 2, 3].map(member)) });
     check(&silent, "no_leader", &["3 of 3 voters reachable", "logs of all members"]);
-    let stuck = HealthInputs { uncommitted: DISK_TIMEOUT * 2, ..facts_of([1, 2, 3].map(member)) };
+    let stuck = Sample { uncommitted: DISK_TIMEOUT * 2, ..facts_of([1, 2, 3].map(member)) };
     check(&stuck, "no_quorum", &["nothing is committed"]);
 }
 
 #[test]
 fn a_slow_disk_may_take_three_fsyncs_for_a_commit() {
-    let after = |seconds, commit_timeout| HealthInputs {
+    let after = |seconds, commit_timeout| Sample {
         uncommitted: Duration::from_secs(seconds),
         commit_timeout,
         ..facts_of([1, 2, 3].map(member))
     };
-    assert_eq!(diagnose(&after(6, SLOW_DISK_COMMIT_TIMEOUT), GRACE), []);
+    assert_eq!(findings(&after(6, SLOW_DISK_COMMIT_TIMEOUT)), []);
     check(&after(6, DISK_TIMEOUT), "no_quorum", &["nothing is committed"]);
     check(&after(8, SLOW_DISK_COMMIT_TIMEOUT), "no_quorum", &["nothing is committed"]);
 }
@@ -169,55 +209,46 @@ fn a_slow_disk_may_take_three_fsyncs_for_a_commit() {
 fn unreachable_leader_is_reported_with_its_address() {
     let facts = facts_of([down(1), member(2), member(3)]);
     check(&facts, "leader_unreachable", &["gate-1:9092", "--cluster.advertise-address of gate-1"]);
-    let just_now = MemberStatus { since: Some(NOW), ..down(1) };
-    check(&facts_of([just_now, member(2), member(3)]), "member_down", &["gate-1"]);
+    // A leader that has failed is silent for about as long as it is unreachable.
+    let failed = Sample { leader_unreachable_for: GRACE * 3 / 2, silence: GRACE, ..facts };
+    check(&failed, "member_down", &["gate-1"]);
+    assert!(is_ready(&failed));
 }
 
 #[test]
 fn full_disks_and_lag_are_reported() {
     let all = || facts_of([1, 2, 3].map(member));
     check(
-        &HealthInputs { disk: DiskState::FullEverywhere, ..all() },
+        &Sample { disk: DiskState::FullEverywhere, ..all() },
         "no_room",
         &["deletes and scrapes still work"],
     );
-    check(&HealthInputs { disk: DiskState::FullHere, ..all() }, "disk_full", &["rejects pushes"]);
-    check(&HealthInputs { behind: Some(BEHIND_MAX * 2), ..all() }, "behind", &["10 s behind"]);
+    check(&Sample { disk: DiskState::FullHere, ..all() }, "disk_full", &["rejects pushes"]);
+    check(&Sample { staleness: Some(BEHIND_MAX * 2), ..all() }, "behind", &["10 s behind"]);
 }
 
 #[test]
 fn local_issues_supersede_all_others() {
-    let lost =
-        || HealthInputs { leaderless_for: GRACE * 2, ..facts_of([member(1), down(2), down(3)]) };
+    let lost = || Sample { silence: GRACE * 2, ..facts_of([member(1), down(2), down(3)]) };
     let removed = Some(("gate-2".to_owned(), "stop it".to_owned()));
-    check(&HealthInputs { removed, ..lost() }, "removed", &["as gate-2 reports; stop it"]);
+    check(&Sample { removed, ..lost() }, "removed", &["as gate-2 reports; stop it"]);
     check(
-        &HealthInputs { failure: Some("EIO".to_owned()), ..lost() },
+        &Sample { failure: Some("EIO".to_owned()), ..lost() },
         "failed",
         &["EIO; check its disk"],
     );
     let joins = Some("no label".to_owned());
-    let alone = HealthInputs { joining: joins, ..lost() };
+    let alone = Sample { joining: joins, ..lost() };
     check(&alone, "no_cluster", &["no label; start its other members"]);
     // Pushes work: the replica forwards them to the leader.
-    check(
-        &HealthInputs { leaderless_for: GRACE, ..alone.clone() },
-        "behind",
-        &["does not have the state"],
-    );
-    check(
-        &HealthInputs { leaderless_for: GRACE, leader: None, ..alone },
-        "no_cluster",
-        &["no label"],
-    );
+    check(&Sample { silence: GRACE, ..alone.clone() }, "behind", &["does not have the state"]);
+    check(&leaderless(Sample { silence: GRACE, ..alone }), "no_cluster", &["no label"]);
 }
 
 #[test]
 fn fewer_voters_than_wanted_are_a_warning() {
-    let wanting = |voters_wanted| HealthInputs {
-        target_voters: voters_wanted,
-        ..facts_of([1, 2, 3].map(member))
-    };
+    let wanting =
+        |voters_wanted| Sample { target_voters: voters_wanted, ..facts_of([1, 2, 3].map(member)) };
     check(&wanting(5), "too_few_voters", &["voters 3 of 5", "member keep gate-1,gate-2,gate-3`"]);
     for wanted in [0, 1, 3] {
         assert_eq!(findings(&wanting(wanted)), vec![], "{wanted} wanted");
@@ -229,44 +260,44 @@ fn fewer_voters_than_wanted_are_a_warning() {
 #[test]
 fn a_condition_that_is_superseded_or_unknown_is_not_resolved() {
     let healthy = || facts_of([1, 2, 3].map(member));
-    let one_down =
-        || HealthInputs { agreeing: [2].into(), ..facts_of([member(1), member(2), down(3)]) };
+    let one_down = || Sample { agreeing: [1].into(), ..facts_of([member(1), member(2), down(3)]) };
     let two_down = || facts_of([member(1), down(2), down(3)]);
-    let no_quorum = || HealthInputs { leaderless_for: GRACE * 2, leader: None, ..two_down() };
-    let no_leader = || HealthInputs { leaderless_for: GRACE * 2, leader: None, ..healthy() };
-    let room = |room| HealthInputs { disk: room, ..healthy() };
+    let no_quorum = || leaderless(Sample { silence: GRACE * 2, ..two_down() });
+    let no_leader = || leaderless(Sample { silence: GRACE * 2, ..healthy() });
+    let room = |room| Sample { disk: room, ..healthy() };
     let removed = Some((String::new(), String::new()));
-    for (trouble, raised, hidden) in [
+    for (trouble, raised, hidden) in vec![
         (HealthIssue::MemberDown, one_down(), no_quorum()),
-        (HealthIssue::MemberDown, one_down(), HealthInputs { removed, ..healthy() }),
-        (HealthIssue::MemberDown, one_down(), HealthInputs { is_unaudited: true, ..one_down() }),
+        (HealthIssue::MemberDown, one_down(), Sample { removed, ..healthy() }),
+        (HealthIssue::MemberDown, one_down(), Sample { is_unaudited: true, ..one_down() }),
         (HealthIssue::NoQuorum, no_quorum(), no_leader()),
         (HealthIssue::NoQuorum, no_quorum(), two_down()),
         (HealthIssue::NoLeader, no_leader(), no_quorum()),
         (HealthIssue::LeaderUnreachable, facts_of([down(1), member(2), member(3)]), no_leader()),
-        (HealthIssue::Slow, HealthInputs { is_slow: true, ..healthy() }, no_quorum()),
+        (HealthIssue::Slow, Sample { leader_is_slow: true, ..healthy() }, no_quorum()),
         (
             HealthIssue::Behind,
-            HealthInputs { behind: Some(BEHIND_MAX * 2), ..healthy() },
-            HealthInputs { behind: None, ..healthy() },
+            Sample { staleness: Some(BEHIND_MAX * 2), ..healthy() },
+            Sample { staleness: None, ..healthy() },
         ),
         (HealthIssue::DiskFull, room(DiskState::FullHere), room(DiskState::FullEverywhere)),
         (HealthIssue::NoRoom, room(DiskState::FullEverywhere), no_leader()),
         (
             HealthIssue::MemberRefuses,
-            HealthInputs { rejecting: [(3, "full")].into(), ..healthy() },
+            Sample { rejecting: [(3, "full")].into(), ..healthy() },
             one_down(),
         ),
-        (HealthIssue::Disagrees, HealthInputs { differing: [3].into(), ..healthy() }, one_down()),
+        (HealthIssue::Disagrees, Sample { differing: [3].into(), ..healthy() }, one_down()),
         (
             HealthIssue::TooFewVoters,
-            HealthInputs { target_voters: 5, ..healthy() },
-            HealthInputs { target_voters: 5, ..no_leader() },
+            Sample { target_voters: 5, ..healthy() },
+            Sample { target_voters: 5, ..no_leader() },
         ),
     ] {
         let (mut logger, start) = (HealthLogger::default(), tokio::time::Instant::now());
-        let mut resolves = |facts: &HealthInputs, second| {
-            let (_, resolved) = logger.update(facts, start + Duration::from_secs(second));
+        let mut resolves = |facts: &Sample, second| {
+            let (_, resolved) =
+                logger.update(&Conditions::new(facts), start + Duration::from_secs(second));
             resolved.iter().any(|(ended, _)| *ended == trouble)
         };
         let steps = [(&raised, 0), (&raised, 2), (&hidden, 3), (&healthy(), 4), (&healthy(), 5)]
@@ -290,7 +321,8 @@ fn a_condition_is_logged_once_a_minute_and_when_it_ends() {
         (&down, 126, false, None),
         (&healthy, 127, false, None),
     ] {
-        let (due, resolved) = logger.update(facts, start + Duration::from_secs(second));
+        let (due, resolved) =
+            logger.update(&Conditions::new(facts), start + Duration::from_secs(second));
         let resolved = resolved.first().map(|(_, lasted)| lasted.as_secs());
         assert_eq!((!due.is_empty(), resolved), (is_logged, lasted), "at {second} s");
     }
@@ -303,9 +335,9 @@ fn a_503_is_one_short_line_without_operator_advice() {
     let lost = |name: &str| {
         let voter =
             |id| MemberStatus { name: format!("{name}-{id}"), detail: advice(), ..down(id) };
-        HealthInputs {
-            leaderless_for: GRACE * 2,
-            recovery_hint: advice(),
+        Sample {
+            silence: GRACE * 2,
+            recovery_hint: Some(advice()),
             ..facts_of([member(1), voter(2), voter(3)])
         }
     };
@@ -313,9 +345,9 @@ fn a_503_is_one_short_line_without_operator_advice() {
     let summaries = [
         lost("gate"),
         lost(&"x".repeat(253)),
-        HealthInputs { failure: Some(advice()), ..lost("gate") },
-        HealthInputs { removed: Some((advice(), advice())), ..lost("gate") },
-        HealthInputs { joining: Some(advice()), ..lost("gate") },
+        Sample { failure: Some(advice()), ..lost("gate") },
+        Sample { removed: Some((advice(), advice())), ..lost("gate") },
+        Sample { joining: Some(advice()), ..lost("gate") },
         facts_of([down(1), member(2), member(3)]),
     ]
     .map(|facts| client_summary(&facts));
@@ -341,9 +373,64 @@ fn a_503_is_one_short_line_without_operator_advice() {
 
 #[test]
 fn a_follower_reports_no_outage_for_a_voter_that_only_it_cannot_reach() {
-    for (link, is_outage) in [(None, false), (Some((1, Fault::Unreachable)), true)] {
-        let evidence = Some(Evidence { links: link.into_iter().collect(), ..Evidence::default() });
-        let facts = facts_of([member(1), full(2), MemberStatus { evidence, ..down(3) }]);
-        assert_eq!(findings(&facts)[0].0 == "no_quorum", is_outage);
+    check(&facts_of([member(1), full(2), down(3)]), "member_down", &["gate-3"]);
+}
+
+#[test]
+fn pushes_that_succeed_overrule_every_predicted_outage() {
+    let own = Recent { since_push: Some(Duration::from_secs(1)), ..Recent::default() };
+    for predicted in [
+        Sample { me: 1, ..facts_of([member(1), down(2), down(3)]) },
+        Sample { leader_lacks_quorum: true, ..facts_of([1, 2, 3].map(member)) },
+        Sample { uncommitted: DISK_TIMEOUT * 2, ..facts_of([1, 2, 3].map(member)) },
+        facts_of([down(1), member(2), member(3)]),
+    ] {
+        assert!(!Verdict::new(predicted.clone()).is_healthy());
+        assert!(Verdict::new(Sample { own, ..predicted }).is_healthy());
+    }
+}
+
+#[test]
+fn pushes_that_fail_are_critical_without_an_explanation_but_leave_the_replica_ready() {
+    let with = |own| Sample { own, ..facts_of([1, 2, 3].map(member)) };
+    let waiting = with(Recent { waiting: DISK_TIMEOUT * 2, is_slow: true, ..Recent::default() });
+    check(&Sample { is_applying: true, ..waiting.clone() }, "slow", &["500 ms"]);
+    // The client has chosen a short deadline.
+    assert_eq!(findings(&with(Recent { timed_out: GRACE, ..Recent::default() })), []);
+    for failing in [waiting, with(Recent { timed_out: GRACE * 5, ..Recent::default() })] {
+        check(&failing, "no_quorum", &["nothing is committed"]);
+        assert!(is_ready(&failing));
+        let error = Verdict::new(failing).explain(Unavailable::NoQuorum("queue".into()), GRACE * 5);
+        assert_eq!(error, Unavailable::Overloaded("queue".into()));
+    }
+}
+
+#[test]
+fn thresholds_follow_the_timing_flags() {
+    let slow = Timing { heartbeat: Duration::from_secs(2), election: Duration::from_secs(10) };
+    // Between the heartbeats of an idle leader.
+    let age = Duration::from_secs(8);
+    let idle = Sample { silence: age, staleness: Some(age), ..facts_of([1, 2, 3].map(member)) };
+    assert!(!is_ready(&idle));
+    let idle = Sample { timing: slow, ..idle };
+    assert_eq!((findings(&idle), is_ready(&idle)), (vec![], true));
+    // Failing pushes show a dead leader long before the election.
+    let own = Recent { waiting: age, ..Recent::default() };
+    let dead = Sample {
+        timing: slow,
+        silence: age + GRACE,
+        own,
+        ..facts_of([down(1), member(2), member(3)])
+    };
+    check(&dead, "no_leader", &["gate-1: no response"]);
+}
+
+#[test]
+fn a_replica_that_is_behind_is_never_ready() {
+    let lagging = MemberStatus { fault: Some(Fault::Lag), ..member(2) };
+    for is_late in [false, true] {
+        let sample = Sample { is_late, ..facts_of([member(1), lagging.clone(), member(3)]) };
+        let is_behind = findings(&sample).iter().any(|(reason, _)| *reason == "behind");
+        assert_eq!((is_behind, is_ready(&sample)), (is_late, !is_late));
     }
 }
