@@ -90,7 +90,9 @@ struct Detail<'a> {
 
 #[derive(askama::Template)]
 #[template(path = "page/not_found.html")]
-struct GroupNotFound;
+struct GroupNotFound {
+    confirmed: bool,
+}
 
 pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let label = |(name, value): &(String, String)| {
@@ -98,7 +100,10 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     };
     let key = GroupingKey::new(page.parameters.0.iter().filter_map(label));
     let Some(stored) = page.view.group(&key) else {
-        return Ok(Content { found: false, ..Content::render("Groups", &GroupNotFound)? });
+        return Ok(Content {
+            found: false,
+            ..Content::render("Groups", &GroupNotFound { confirmed: page.confirmed })?
+        });
     };
     let mut budget = PageBudget::new();
     let utf8_names = page.options.settings.utf8_names;

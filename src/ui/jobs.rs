@@ -17,6 +17,7 @@ use crate::http::response::error::ApiResult;
 #[template(path = "page/jobs.html")]
 struct Jobs<'a> {
     totals: String,
+    is_unloaded: bool,
     listing: Listing<'a>,
     rows: Vec<Row>,
 }
@@ -64,7 +65,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
         })
     };
     let rows = listing.rows(found, |job: &&JobUsage| figure(job), row);
-    Content::render("Jobs", &Jobs { totals: totals(page.view), listing, rows })
+    let is_unloaded = page.view.group_count() == 0 && !page.confirmed;
+    Content::render("Jobs", &Jobs { totals: totals(page.view), is_unloaded, listing, rows })
 }
 
 /// A link to the job's groups. A name that is too long to display is searched by its prefix.

@@ -53,6 +53,15 @@ fn view(pushes: &[(&[(&str, &str)], &str)]) -> View {
 const GROUP_A: &str = "view=group&l.job=a";
 
 fn render_page(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
+    render_if(true, view, query, options)
+}
+
+fn render_if(
+    confirmed: bool,
+    view: &View,
+    query: &str,
+    options: &Options,
+) -> Result<Content, ApiError> {
     let (parameters, base) =
         (Parameters::from_query(Some(query)), crate::http::handlers::page::base_url(options, None));
     let now = view.last_at();
@@ -65,7 +74,7 @@ fn render_page(view: &View, query: &str, options: &Options) -> Result<Content, A
         now,
         clock_error: None,
         nonce: String::new(),
-        confirmed: true,
+        confirmed,
         status: crate::replica::status::ClusterStatus::default(),
     })
 }
@@ -206,4 +215,23 @@ fn limits_the_page_size() {
     let page = html(&view(&pushes), "");
     let next = format!("from={}\"", page.matches("data-path").count());
     assert!(page.contains(&next) && page.len() < 2 * PAGE_BYTES_MAX);
+}
+
+#[test]
+fn only_a_quorum_shows_that_a_group_is_missing() {
+    let empty = GroupStore::new([0; 16]).view();
+    for (query, claim) in [
+        ("", "No groups are stored"),
+        ("view=jobs", "No jobs are stored"),
+        (GROUP_A, "It was deleted"),
+    ] {
+        for confirmed in [true, false] {
+            let html = render_if(confirmed, &empty, query, &options()).unwrap().html;
+            assert_eq!(
+                (html.contains(claim), html.contains("loaded yet")),
+                (confirmed, !confirmed),
+                "{html}"
+            );
+        }
+    }
 }
