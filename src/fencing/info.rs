@@ -100,7 +100,7 @@ pub(crate) struct PeerInfo {
     pub(crate) known_index: u64,
     /// The highest incarnation of this replica's node that it has seen.
     pub(crate) known_incarnation: u64,
-    /// Whether its log and this replica's have different committed entries at one index.
+    /// Whether either side has found that a sample of the other's committed entries is not in its own log.
     pub(crate) contradicts: bool,
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod address_hints;
 mod describe;
 pub(crate) mod info;
 pub(crate) mod local;
+mod logs;
 pub(crate) mod messages;
 pub(crate) mod prober;
 pub(crate) mod processes;

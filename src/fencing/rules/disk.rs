@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::identity::is_linked_to;
 use super::{Action, Input};
 use crate::fencing::info::{Contact, PeerInfo};
+use crate::fencing::logs::{self, PeerLog};
 use crate::fencing::reason::{
     Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
 };
@@ -84,11 +85,11 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
 /// Whether there is no sign that this disk holds acknowledged pushes that the cluster lacks.
 pub(super) fn is_redundant(input: &Input<'_>) -> bool {
     let me = input.me;
-    let conflicts = |peer: &PeerInfo| peer.contradicts || peer.has_diverged_from(me);
+
     let metadata = &input.state.metadata;
     (metadata.distrust_reason.is_empty() || metadata.is_old_copy)
         && !me.is_only_voter()
-        && !input.round.responding_members().any(conflicts)
+        && !input.round.responding_members().any(|peer| peer.conflicts_with(me))
 }
 
 /// Detects an old copy of a disk: a peer knows of later entries or a later start (incarnation).
@@ -116,13 +117,13 @@ pub(super) fn missing_entries(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
 /// follow a leader that does. A single old copy of a disk may lead by itself, or follow the right leader.
 pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let with_leader = input.round.responding_members().filter(|peer| peer.leader.is_some());
-    let conflicting = with_leader.clone().filter(|peer| peer.contradicts);
+    let conflicting = with_leader.clone().filter(|peer| peer.conflicts_with(input.me));
     let other = conflicting.clone().next()?;
     let voters = input.me.deciding_voters(other);
     let is_opposed = |peer: &&PeerInfo| {
         // A peer that has just started names the leader from before its restart.
         let follows = |it: &PeerInfo| peer.leader == Some(it.node) && peer.has_live_leader();
-        peer.contradicts || conflicting.clone().any(follows)
+        peer.conflicts_with(input.me) || conflicting.clone().any(follows)
     };
     let opposed = with_leader.filter(is_opposed).filter(|peer| voters.contains(&peer.node));
     (opposed.count() >= majority(voters.len())).then_some(other)
@@ -132,9 +133,7 @@ pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a Pee
 fn up_to_date<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.responding_members().filter(|peer| {
         // A peer that is fenced or has a conflicting log may itself be the outdated one.
-        let has_all =
-            peer.last_index >= input.me.last_index && !peer.contradicts && !peer.is_fenced;
-        has_all && peer.membership.voter_ids().next().is_some()
+        !peer.is_fenced && logs::compare(peer, input.me) == PeerLog::Ahead
     })
 }
 
@@ -148,7 +147,8 @@ pub(super) fn excluding_me<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a
 fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed> {
     let Input { me, round, .. } = *input;
     // A peer that is fenced or has a conflicting log may be an old copy, which cannot confirm anything.
-    let trusted = round.responding_members().filter(|peer| !peer.is_fenced && !peer.contradicts);
+    let trusted =
+        round.responding_members().filter(|peer| !peer.is_fenced && !peer.conflicts_with(input.me));
     let present: BTreeSet<u64> = trusted.map(|peer| peer.node).collect();
     // If no member runs Raft, all disks may be restored copies, and the last to respond the newest.
     let has_read = |id| {

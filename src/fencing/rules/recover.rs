@@ -71,8 +71,9 @@ fn check_peers(round: &ProbeRound) -> Result<(), MembershipError> {
              directory if its disk is lost"
         )));
     }
-    let conflicts =
-        |peer: &&PeerInfo| peer.contradicts || ![NO_CLUSTER, me.cluster].contains(&peer.cluster);
+    let conflicts = |peer: &&PeerInfo| {
+        peer.conflicts_with(me) || ![NO_CLUSTER, me.cluster].contains(&peer.cluster)
+    };
     let will_join = |peer: &PeerInfo| {
         peer.is_overruled_by(me)
             || peer.is_fenced && me.lineage.covers(peer.cluster, peer.last_entry())

@@ -73,7 +73,7 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
 /// The leader, if its log conflicts with this one and most responding members' logs do, too.
 fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let (conflicting, matching): (Vec<_>, Vec<_>) =
-        input.round.responding_members().partition(|it| it.contradicts);
+        input.round.responding_members().partition(|it| it.conflicts_with(input.me));
     let leader = conflicting.iter().copied().find(|peer| peer.is_leader());
     // A leader of fewer voters may run on a copy of its disk from before the cluster grew.
     let voters = |peer: &PeerInfo| peer.membership.voter_ids().count();
@@ -88,7 +88,7 @@ fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     let with_leader = input.round.responding_members().filter(|peer| peer.has_live_leader());
     // A leader's membership is authoritative, even if its log is shorter.
     let leaders = with_leader.clone().filter(|peer| {
-        peer.is_leader() && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
+        peer.is_leader() && !peer.conflicts_with(me) && peer.membership.get_node(&me.node).is_none()
     });
     let mut excluding = excluding_me(input).filter(|peer| peer.has_live_leader()).chain(leaders);
     // A peer whose state differs may run on an old copy of its disk.

@@ -13,8 +13,7 @@ use crate::fencing::round::ProbeRound;
 use crate::pb::v1;
 use crate::peers::resolver::KnownAddresses;
 use crate::peers::timings::{
-    CURRENT_LEADER_WITHIN, DISCOVERY_INTERVAL, FULL_PROBE_EVERY, PROBE_INTERVAL,
-    URGENT_PROBE_INTERVAL,
+    DISCOVERY_INTERVAL, FULL_PROBE_EVERY, PROBE_INTERVAL, URGENT_PROBE_INTERVAL,
 };
 use crate::raft::error::{Error, raft_error};
 use crate::raft::log::sample::Sample;
@@ -109,13 +108,13 @@ impl Monitor {
         // Read again, so that the log is at least as new as what the leader reported about it.
         round.set_me(PeerInfo { committed, ..decode_description(&self.replica.describe())? });
         if let Some(recovered) = recovered {
-            mark_contradictions(&recovered.log, &mut round).map_err(unreadable_entry)?;
+            check_samples(&recovered.log, &mut round).map_err(unreadable_entry)?;
         }
         if let Some(running) = running.filter(|_| is_full) {
             let log = Arc::clone(&running.log);
             let mut marked = round.clone();
             let compare = move || {
-                let _unreadable = mark_contradictions(&log, &mut marked);
+                let _unreadable = check_samples(&log, &mut marked);
                 marked
             };
             round = running.disk.try_read(compare).await.unwrap_or(round);
@@ -224,20 +223,9 @@ fn log_store_error(throttle: &LogThrottle, result: Result<(), storage::Error>) {
     }
 }
 
-/// Marks the peers whose committed entries conflict with this log. Of its compacted part, this
-/// compares the memberships; the peer has compared the leaders.
-fn mark_contradictions(log: &RaftLog, round: &mut ProbeRound) -> io::Result<()> {
-    let me = &round.me;
-    let committed = me.committed.map_or(0, |newest| newest.id.index);
-    for peer in round.peers.values_mut().filter(|peer| peer.cluster == me.cluster) {
-        // No membership replaces that of an only voter unless its own log has the entry.
-        let is_missing = |index: u64| me.is_only_voter() && index > me.last_index;
-        peer.contradicts |= peer.has_diverged_from(me)
-            || peer.history.continues(&me.history).is_some_and(is_missing);
-        // A leader has all committed entries, unless an old copy of a disk helped to elect it.
-        peer.contradicts |= peer.is_leader()
-            && peer.has_leader_within(CURRENT_LEADER_WITHIN)
-            && peer.last_index < committed;
+/// Looks up each member's sample of its committed entries in this log. The member has done the reverse.
+fn check_samples(log: &RaftLog, round: &mut ProbeRound) -> io::Result<()> {
+    for peer in round.peers.values_mut().filter(|peer| peer.cluster == round.me.cluster) {
         if let Some(theirs) = peer.committed {
             peer.contradicts |= blocking::in_place(|| theirs.is_contradicted_by(log))?;
         }

@@ -1,0 +1,44 @@
+//! Compares a peer's log with this replica's. Pure.
+
+use super::info::PeerInfo;
+use crate::peers::timings::CURRENT_LEADER_WITHIN;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PeerLog {
+    /// It is shorter.
+    Behind,
+    /// It is at least as long.
+    Ahead,
+    /// The two have different committed entries. At least one comes from an old copy of a disk, or a clone.
+    Diverged,
+    /// The peer has none, has not read it yet, or belongs to another cluster.
+    Unknown,
+}
+
+pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
+    let committed = me.committed.map_or(0, |newest| newest.id.index);
+    // No membership replaces that of an only voter unless its own log has the entry.
+    let is_missing = |index: u64| me.is_only_voter() && index > me.last_index;
+    // A leader has all committed entries, unless an old copy of a disk helped to elect it.
+    let is_short_leader = peer.is_leader()
+        && peer.has_leader_within(CURRENT_LEADER_WITHIN)
+        && peer.last_index < committed;
+    let is_same_cluster = peer.cluster == me.cluster;
+    let has_other_history =
+        peer.has_diverged_from(me) || peer.history.continues(&me.history).is_some_and(is_missing);
+    if peer.contradicts || is_same_cluster && (has_other_history || is_short_leader) {
+        PeerLog::Diverged
+    } else if !is_same_cluster || peer.membership.voter_ids().next().is_none() {
+        PeerLog::Unknown
+    } else if peer.last_index < me.last_index {
+        PeerLog::Behind
+    } else {
+        PeerLog::Ahead
+    }
+}
+
+impl PeerInfo {
+    pub(super) fn conflicts_with(&self, me: &PeerInfo) -> bool {
+        compare(self, me) == PeerLog::Diverged
+    }
+}
