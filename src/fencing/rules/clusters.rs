@@ -164,16 +164,21 @@ fn has_precedence(input: &Input<'_>, peer: &PeerInfo) -> bool {
     let me = input.me;
     let is_listed = peer.contact == Contact::Listed;
     let is_source = me.lineage.sources.contains(&peer.cluster);
-    if !peer.initialized || peer.lineage.sources.contains(&me.cluster) {
+    // Provisional clusters that list each other compare only their ranks. Any exception could form a circle.
+    let is_ranked = peer.is_provisional && is_listed && peer.lists_me;
+    if !peer.initialized || !is_ranked && peer.lineage.sources.contains(&me.cluster) {
         return false;
     }
     if has_served(me) {
         // Only `--cluster.join` has changed: yield to another single voter, never to a larger cluster.
         let is_replaced = is_source && me.lineage.replaces_sources;
         let is_mutual = is_listed && peer.lists_me && peer.is_only_voter();
-        return is_mutual && !is_replaced && rank(peer) > rank(me);
+        return is_mutual
+            && !is_replaced
+            && !peer.lineage.sources.contains(&me.cluster)
+            && rank(peer) > rank(me);
     }
-    if is_source && (is_listed || has_member_named(peer, me)) {
+    if !is_ranked && is_source && (is_listed || has_member_named(peer, me)) {
         return true;
     }
     // A peer that does not list this replica will keep running regardless.
@@ -193,7 +198,8 @@ fn rank(peer: &PeerInfo) -> impl Ord {
     let is_restored = !lineage.sources.is_empty();
     let holds_data = is_restored || lineage.groups > 0;
     let status = (!peer.is_provisional, has_served(peer), holds_data, peer.is_running());
-    let data = (is_restored.then_some(peer.last_index), lineage.groups);
+    // A restored cluster can be restored again, but a standalone gateway's pushes may exist nowhere else.
+    let data = (!lineage.unserved, is_restored.then_some(peer.last_index), lineage.groups);
     (status, data, Reverse((&lineage.name, peer.cluster)))
 }
 

@@ -165,7 +165,7 @@ impl World {
     }
 
     /// Runs all steps. Asserts that no two clusters have a leader and no two copies of a disk run.
-    fn settle(&mut self, starts: &[Start], order: [usize; 4]) {
+    fn settle<const N: usize>(&mut self, starts: &[Start], order: [usize; N]) {
         for step in 0..STEPS {
             self.steps = step;
             for number in order {
@@ -244,4 +244,38 @@ fn of_standalone_gateways_the_fullest_continues() {
     world.replicas.extend(World::new(&starts, false).replicas.split_off(1));
     world.settle(&starts, order);
     assert_eq!(world.led(), [[11; 16]].into());
+}
+
+/// Each disk is restored or recovered from the lost cluster, or from one of the other disks.
+#[test]
+fn of_restored_clusters_exactly_one_proceeds() {
+    use rand::seq::SliceRandom as _;
+    use rand::{RngExt as _, SeedableRng as _};
+
+    for seed in 0..150 {
+        let mut random = rand::rngs::SmallRng::seed_from_u64(seed);
+        let mut nodes: Vec<u64> = (11..=random.random_range(13..=15)).collect();
+        nodes.shuffle(&mut random);
+        let mut replicas: Vec<(NodeState, PeerInfo)> = Vec::new();
+        for node in &nodes {
+            let mut state = restored(*node, random.random());
+            if let Some((_, source)) = replicas.get(random.random_range(0..=replicas.len())) {
+                state.metadata.lineage.sources = vec![source.cluster];
+            }
+            state.options.expect = nodes.len();
+            change_log(&mut state, |log| log.last_index += random.random_range(0..2));
+            replicas.push((state.clone(), info(&state)));
+        }
+        let mut order = [0, 1, 2, 3, 4];
+        order.shuffle(&mut random);
+        let mut world = World { replicas, steps: 0 };
+        world.settle(&[], order);
+        assert_eq!(world.led().len(), 1, "seed {seed}: {world}");
+    }
+}
+
+#[test]
+fn a_standalone_gateway_precedes_a_restored_copy_that_starts_with_it() {
+    let starts = [Start::Restored, Start::Standalone(1), Start::Restored];
+    assert_eq!(settled(&starts, false, [0, 1, 2, 3]).led(), [[12; 16]].into());
 }
