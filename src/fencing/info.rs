@@ -266,6 +266,14 @@ impl PeerInfo {
         self.membership.voter_ids().eq([self.node])
     }
 
+    /// Like [`PeerInfo::to_ref`], for a clone or its source. They share the cluster id, so a hash of the
+    /// members' addresses is mixed into it, and `ctl unfence` lifts only the fence that this one causes.
+    pub(crate) fn to_clone_ref(&self) -> ReplicaRef {
+        let hash = stable_hash(self.membership.nodes().map(|(_, member)| &member.address));
+        let cluster = (u128::from_be_bytes(self.cluster) ^ u128::from(hash)).to_be_bytes();
+        ReplicaRef { cluster, ..self.to_ref() }
+    }
+
     /// The identity of this replica, as used in fences and messages.
     pub(crate) fn to_ref(&self) -> ReplicaRef {
         let Member { name, address, .. } = self.member.clone();

@@ -34,16 +34,15 @@ pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
 /// has served. After that, the source's members that it lists do not start next to it.
 pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     let me = input.me;
-    let others = || input.round.clones.iter().filter(|peer| !peer.is_fenced);
-    if input.is_overridden(me.cluster) {
-        return None;
-    }
+    let counts =
+        |peer: &&PeerInfo| !peer.is_fenced && !input.is_overridden(peer.to_clone_ref().cluster);
+    let others = || input.round.clones.iter().filter(counts);
     if let Some(source) =
         others().find(|peer| peer.has_live_leader() && is_unserved_clone(input, peer))
     {
         // A push may still arrive, so stop Raft first and then decide again.
         let is_sure = !input.is_running() && input.is_live(source);
-        let wait = Action::Wait(Reason::Contender(source.to_ref()));
+        let wait = Action::Wait(Reason::Contender(source.to_clone_ref()));
         return Some(if is_sure { fence_as_clone(input, source) } else { wait });
     }
     if !input.starts_without_leader() {
@@ -52,7 +51,7 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     let has_served =
         |peer: &&PeerInfo| peer.moved_from(me).is_some_and(|moved| !is_unserved(peer, moved));
     if let Some(clone) = others().filter(has_served).find(|clone| clone.lists_me) {
-        return Some(Action::Fence(Reason::ServedClone(clone.to_ref())));
+        return Some(Action::Fence(Reason::ServedClone(clone.to_clone_ref())));
     }
     let undecided = others().find(has_served).filter(|_| input.elapsed() < CALL_WAIT)?;
     Some(Action::Wait(Reason::Undecided(undecided.to_ref())))

@@ -175,9 +175,10 @@ impl Input<'_> {
         !self.is_running() && !self.round.in_cluster(self.me.cluster).any(PeerInfo::has_live_leader)
     }
 
-    /// Whether an operator has lifted the fence caused by `cluster`, with `ctl unfence`.
+    /// Whether an operator has lifted the fence caused by `cluster`, with `ctl unfence`. The replica's
+    /// own cluster never counts, because every copy of its disks has that id.
     fn is_overridden(&self, cluster: [u8; 16]) -> bool {
-        self.me.lineage.overridden.contains(&cluster)
+        cluster != self.me.cluster && self.me.lineage.overridden.contains(&cluster)
     }
 
     /// Whether a quorum has acknowledged the peer's leader recently, and within `elapsed()`.

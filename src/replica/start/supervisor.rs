@@ -111,7 +111,8 @@ impl Supervisor {
                 if let Reason::Stored(fence) = &reason {
                     // An operator may have lifted the fence since the decision.
                     replica.local().update_metadata(|meta| {
-                        if !meta.lineage.overridden.contains(&fence.by.cluster) {
+                        let by = fence.by.cluster;
+                        if by == round.me.cluster || !meta.lineage.overridden.contains(&by) {
                             meta.fence = Some(fence.clone());
                         }
                     })?;

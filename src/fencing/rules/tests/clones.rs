@@ -143,3 +143,17 @@ fn a_source_waits_only_for_a_served_clone_that_lists_it() {
     assert_eq!(beside(SERVED, false, LATE), Action::Resume);
     assert_eq!(beside(UNSERVED, true, LATE), Action::Resume);
 }
+
+#[test]
+fn an_operator_lifts_only_the_fence_of_one_clone() {
+    let (mut me, peer) = (source(1), info(&source(2)));
+    let beside = |me: &NodeState, moved| {
+        action(me, &[peer.clone(), led(clone(2, moved, SERVED))], &[], LATE)
+    };
+    let Action::Fence(reason) = beside(&me, THREE) else { panic!() };
+    me.phase = Phase::Fenced { reason, confirmed: me.since + LATE };
+    // 0.5.0 stored the cluster's own id.
+    me.metadata.lineage.overridden = vec![me.fenced_by().unwrap(), OLD];
+    assert_eq!(beside(&me, THREE), Action::Resume);
+    waits(&me, beside(&me, &[1, 2]), "has moved there, or was cloned");
+}
