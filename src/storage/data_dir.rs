@@ -162,15 +162,19 @@ impl DataDir {
     /// [`DataDir::identity`] completes the move at the next start.
     pub(crate) fn set_aside(&self) -> Result<PathBuf, Error> {
         self.check_movable()?;
-        let mut candidates = (1..=SET_ASIDE_MAX).map(|n| self.path.join(format!("set-aside-{n}")));
-        let free = candidates.find(|path| fsutil::has_entries(path).is_ok_and(|is_used| !is_used));
-        let target = free.unwrap_or_else(|| self.path.join("set-aside"));
+        let target = self.next_set_aside();
         fsutil::create_dir(&target).map_err(write_error(&target))?;
         let marker = self.path.join(MOVING);
         fsutil::replace_file(&marker, target.as_os_str().as_encoded_bytes())
             .map_err(write_error(&marker))?;
         self.finish_moving(&target)?;
         Ok(target)
+    }
+
+    pub(super) fn next_set_aside(&self) -> PathBuf {
+        let mut candidates = (1..=SET_ASIDE_MAX).map(|n| self.path.join(format!("set-aside-{n}")));
+        let free = candidates.find(|path| fsutil::has_entries(path).is_ok_and(|is_used| !is_used));
+        free.unwrap_or_else(|| self.path.join("set-aside"))
     }
 
     /// Fails if any entry is a mount point, which would leave a move half done.

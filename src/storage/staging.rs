@@ -39,6 +39,15 @@ impl DataDir {
         self.move_staged_content()
     }
 
+    /// Turns the content of [`DataDir::create_staging`] into a set-aside directory that raises the alert.
+    pub(crate) fn keep_staging_as_diverged(&self, staged: DataDir) -> Result<PathBuf, Error> {
+        drop(staged);
+        let (staging, target) = (self.staging_path(), self.next_set_aside());
+        DataDir::keep_as_diverged(&staging)?;
+        fsutil::rename(&staging, &target).map_err(write_error(&target))?;
+        Ok(target)
+    }
+
     /// Completes a [`DataDir::commit_staging`] that a crash interrupted or prevented. Staged content
     /// is complete if it has an `IDENTITY` file.
     pub(super) fn resume_staging_commit(&self) -> Result<(), Error> {

@@ -184,6 +184,14 @@ pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
         && voters.any(|peer| !peer.is_fenced && last(peer) > last(&round.me))
 }
 
+/// A member with a leader, if all members have restarted since they last met this replica. Their disks may
+/// be older copies that lack its last entries. Even acknowledged ones may not be marked as committed here.
+pub(crate) fn restarted_member(round: &ProbeRound) -> Option<&PeerInfo> {
+    let mut members = round.responding_members();
+    let have_restarted = members.clone().all(|peer| peer.known_incarnation == 0);
+    members.find(|peer| have_restarted && peer.has_live_leader())
+}
+
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.
 pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate> {
     let me = input.me;

@@ -36,7 +36,8 @@
 //! 10. `disk`: A starting replica that was removed, or whose disk is corrupt, outdated or contradicted by the
 //!     others, stores that finding. It rejoins once a quorum continues without it. Any other resumes once a
 //!     majority has confirmed its disk. If no member runs yet, it first waits 3 s for all, and leaves the
-//!     election to the newest log.
+//!     election to the newest log. If the others have restarted and overwritten its last entries, it first
+//!     sets a copy of its state aside.
 //! 11. `running`: A running replica stops Raft if two probes show that a copy of its disk has superseded it,
 //!     or that the other members contradict or outvote it.
 //!
@@ -75,7 +76,7 @@ use crate::peers::timings::SILENCE_WAIT;
 use crate::peers::transport::CallError;
 use crate::raft::types::Member;
 
-pub(crate) use disk::has_newer_candidate;
+pub(crate) use disk::{has_newer_candidate, restarted_member};
 pub(crate) use recover::check_recovery;
 
 /// What the supervisor does next.

@@ -32,9 +32,12 @@ impl Sample {
 
     /// Samples the newest batch that is known to be committed. May read from disk.
     pub(crate) fn newest(log: &RaftLog) -> io::Result<Option<Sample>> {
-        let Some(committed) = known_committed(log)? else { return Ok(None) };
-        let first = committed.index.saturating_sub(LOOKBACK_MAX);
-        for index in (first..=committed.index).rev() {
+        known_committed(log)?.map_or(Ok(None), |committed| Sample::up_to(log, committed.index))
+    }
+
+    /// Samples the newest batch up to the index `last`.
+    pub(crate) fn up_to(log: &RaftLog, last: u64) -> io::Result<Option<Sample>> {
+        for index in (last.saturating_sub(LOOKBACK_MAX)..=last).rev() {
             let Some(entry) = entry_at(log, index)? else { break };
             if let Some(sample) = Sample::from_entry(&entry) {
                 return Ok(Some(sample));

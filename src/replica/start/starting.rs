@@ -154,7 +154,7 @@ impl Starting {
                 FirstAction::AwaitCandidate => running.raft.postpone_election(CALL_WAIT),
                 FirstAction::LeadAlone => running.raft.lead_alone().await?,
                 FirstAction::Form(members) => {
-                    running.raft.form(members_with_target(&members, expect)).await?
+                    running.raft.form(members_with_target(&members, expect)).await?;
                 }
             }
             replica.set_running(running);

@@ -11,19 +11,25 @@ use super::starting::{DISK_FULL, FirstAction, Starting, close};
 use crate::fencing::local::RecoveryRequest;
 use crate::fencing::reason::{Reason, Reset};
 use crate::fencing::round::ProbeRound;
-use crate::fencing::rules::{Action, check_recovery, decide, has_newer_candidate};
+use crate::fencing::rules::{
+    Action, check_recovery, decide, has_newer_candidate, restarted_member,
+};
 use crate::fencing::state::{Disk, Phase};
 use crate::members::error::MembershipError;
+use crate::pb::v1;
 use crate::peers::incarnations;
+use crate::peers::timings::CALL_WAIT;
+use crate::peers::transport::{Call, Lane, Route};
 use crate::raft::error::{Error, raft_error};
-use crate::raft::types::NodeId;
+use crate::raft::log::sample::Sample;
+use crate::raft::types::{NodeId, convert};
 use crate::recovery::data_dir;
-use crate::recovery::offline::OfflineReplica;
-use crate::recovery::recovered::Recovered;
+use crate::recovery::offline::{self, OfflineReplica};
+use crate::recovery::recovered::{Recovered, unreadable_entry};
 use crate::runtime::blocking;
 use crate::runtime::random::random;
 use crate::runtime::task::spawn;
-use crate::storage::{DataDir, Lineage, NO_CLUSTER, PeerDurableIndexes};
+use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
 use crate::write::format::new_cluster_id;
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
@@ -34,11 +40,19 @@ pub(super) struct Supervisor {
     recovered: Option<Recovered>,
     /// The task that keeps this replica in the membership while Raft runs.
     announcing: Option<AbortOnDropHandle<()>>,
+    /// The last entry of the log when a copy of the state was set aside.
+    copied: Option<Sample>,
 }
 
 impl Supervisor {
     pub(super) fn new(starting: Starting) -> Supervisor {
-        Supervisor { monitor: Monitor::new(&starting), starting, recovered: None, announcing: None }
+        Supervisor {
+            monitor: Monitor::new(&starting),
+            starting,
+            recovered: None,
+            announcing: None,
+            copied: None,
+        }
     }
 
     /// Runs until a fatal error, and returns it.
@@ -129,7 +143,10 @@ impl Supervisor {
             }
             Action::Reset(why) => self.reset(&why).await,
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
-            Action::Resume => self.resume(round).await,
+            Action::Resume => match self.overwritten_entry(round).await? {
+                Some(last) => self.keep_copy(last).await,
+                None => self.resume(round).await,
+            },
             Action::Join(cluster) => {
                 let lineages = round.in_cluster(cluster).filter(|peer| peer.initialized);
                 let lineage = lineages.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
@@ -238,16 +255,13 @@ impl Supervisor {
     /// Does what `quorumgate recover` does to a stopped replica. The next step starts from the disk.
     /// The inner error leaves the old data in place.
     async fn force_new_cluster(&mut self) -> Result<Result<(), MembershipError>, Error> {
-        self.stop().await?;
-        close(self.recovered.take()).await?;
+        let staged = self.stage_new_cluster().await?;
         let Starting { replica, data_dir, .. } = &self.starting;
-        let locked = Arc::clone(data_dir);
-        let stage = move || OfflineReplica::read_locked(locked)?.stage_new_cluster();
-        let (staged, identity) = match blocking::spawn_blocking(stage).await.map_err(raft_error)? {
+        let (staged, identity) = match staged {
             Ok(staged) => staged,
             Err(err) => {
                 tracing::error!(err = %err, "cannot create a new cluster; keeping the old one");
-                blocking::in_place(|| data_dir.remove_staging())?;
+
                 return Ok(Err(MembershipError::Permanent(err.to_string())));
             }
         };
@@ -259,6 +273,63 @@ impl Supervisor {
         replica.local().change_state(|state| state.disk = Disk::Unread(PeerDurableIndexes::new()));
         tracing::warn!(aside = %moved_to.display(), "an operator has forced a new cluster");
         Ok(Ok(()))
+    }
+
+    /// The last batch in this log, if restarted members have committed another entry in its place.
+    async fn overwritten_entry(&self, round: &ProbeRound) -> Result<Option<Sample>, Error> {
+        let Some((peer, recovered)) = restarted_member(round).zip(self.recovered.as_ref()) else {
+            return Ok(None);
+        };
+        let last = blocking::in_place(|| Sample::up_to(&recovered.log, round.me.last_index));
+        let last = last
+            .map_err(unreadable_entry)?
+            .filter(|it| ![round.me.committed, self.copied].contains(&Some(*it)));
+        let Some(Sample { id, crc: committed_crc }) = last else { return Ok(None) };
+        let request = v1::IdentifyRequest {
+            committed: Some(convert::log_id_to_pb(&id)),
+            committed_crc,
+            ..Default::default()
+        };
+        let connection = self.starting.run.transport.connect(&peer.reached_at, Lane::Control);
+        let response = connection
+            .identify(Call { route: Route::default(), timeout: CALL_WAIT }, request)
+            .await;
+        Ok(last.filter(|_| response.is_ok_and(|it| it.contradicts)))
+    }
+
+    /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,
+    /// because a power failure of all replicas looks the same, and the quorum may need it.
+    async fn keep_copy(&mut self, last: Sample) -> Result<(), Error> {
+        match self.stage_new_cluster().await? {
+            Ok((staged, _)) => {
+                let copy =
+                    blocking::in_place(|| self.starting.data_dir.keep_staging_as_diverged(staged))?;
+                tracing::warn!(aside = %copy.display(), "the cluster has restarted without this replica's last changes; keeping a copy");
+                self.copied = Some(last);
+            }
+            Err(offline::Error::Replica(err)) => return Err(err),
+            Err(err) => return Err(Error::Failed(err.to_string())),
+        }
+        Ok(())
+    }
+
+    /// Stops Raft, and writes the state with the entire log to the staging directory, as a new cluster.
+    async fn stage_new_cluster(
+        &mut self,
+    ) -> Result<Result<(DataDir, Identity), offline::Error>, Error> {
+        self.stop().await?;
+        close(self.recovered.take()).await?;
+        #[cfg(test)]
+        if let Some(by_hand) = &self.starting.storage.log_driver {
+            by_hand.until_closed().await;
+        }
+        let locked = Arc::clone(&self.starting.data_dir);
+        let stage = move || OfflineReplica::read_locked(locked)?.stage_new_cluster();
+        let staged = blocking::spawn_blocking(stage).await.map_err(raft_error)?;
+        if staged.is_err() {
+            blocking::in_place(|| self.starting.data_dir.remove_staging())?;
+        }
+        Ok(staged)
     }
 
     async fn resume(&mut self, round: &ProbeRound) -> Result<(), Error> {

@@ -1,10 +1,15 @@
 //! Restarts with an intact, outdated, corrupt or empty disk.
 
-use super::cluster::{Cluster, Node, THREE, eventually};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::cluster::{Cluster, Node, THREE, address, eventually};
 use super::{id, push, read_latest, shut_down, soon, start};
 use crate::group::Outcome;
 use crate::group::change::Mutation;
 use crate::recovery::data_dir;
+use crate::recovery::offline::StoredGroups;
 use crate::recovery::recovered::Recovered;
 use crate::storage::DataDir;
 use crate::storage::testing::copy_dir;
@@ -163,4 +168,43 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
     let members = cluster.replica("a").status().members;
     assert!(members.iter().any(|member| member.id == node), "{members:?}");
     cluster.assert_converged(&["a", "b"]).await;
+}
+
+/// The leader's disk cannot tell this from newer copies of the others that had acknowledged the push.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_disk_keeps_a_copy_of_the_entries_that_restarted_members_have_overwritten() {
+    for have_restarted in [true, false] {
+        let mut cluster = Cluster::new(THREE, 20_000).await;
+        cluster.push("a", 1, "early", 1.0).await;
+        let late = cluster.leader_among(THREE).await;
+        let others: Vec<_> = THREE.iter().copied().filter(|name| *name != late).collect();
+        let node = cluster.replica(late).state().identity.node;
+        for other in &others {
+            cluster.net.cut_replication(&address(late), &address(other));
+        }
+        let deadline = Instant::now() + Duration::from_secs(1);
+        let change = Mutation::new(id(2), push("late", 1.0));
+        cluster.replica(late).propose(change, deadline).await.unwrap_err();
+        cluster.stop(late).await;
+        for other in others.iter().filter(|_| have_restarted) {
+            cluster.stop(other).await;
+        }
+        cluster.net.heal();
+        for other in others.iter().filter(|_| have_restarted) {
+            cluster.start(other).await;
+        }
+        cluster.push(others[0], 3, "after", 1.0).await;
+        cluster.start(late).await;
+        cluster.until_ready(THREE).await;
+        cluster.assert_converged(THREE).await;
+
+        assert_eq!(cluster.replica(late).state().identity.node, node);
+        assert_eq!(cluster.replica(late).gauges().set_aside_diverged, u64::from(have_restarted));
+        if have_restarted {
+            let copy = cluster.node(late).dir.path().join("data/set-aside-1");
+            let view = StoredGroups::read(&copy).unwrap().view;
+            let jobs: Vec<_> = view.groups().map(|group| group.key().job().to_owned()).collect();
+            assert_eq!(jobs, ["early", "late"]);
+        }
+    }
 }
