@@ -6,7 +6,7 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use crate::peers::resolver::KnownAddresses;
+use crate::peers::KnownAddresses;
 
 /// Formats one line per address. `me` is this replica's advertised address.
 pub(crate) fn encode(known: &KnownAddresses, me: &str) -> String {

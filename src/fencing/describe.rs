@@ -7,7 +7,7 @@ use crate::group::BatchFormat;
 use crate::memory;
 use crate::memory::Limit;
 use crate::pb::v1;
-use crate::raft::types::{Membership, convert};
+use crate::raft::{Membership, convert};
 use crate::storage::NO_CLUSTER;
 use crate::telemetry::BuildInfo;
 

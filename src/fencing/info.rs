@@ -6,11 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::pb::v1;
-use crate::peers::timings::LEADER_WITHIN;
-use crate::peers::transport::{CallError, check_version};
+use crate::peers::{CallError, LEADER_WITHIN, check_version};
 use crate::raft::log::sample::Sample;
-use crate::raft::state::history::{History, stable_hash};
-use crate::raft::types::{Member, Membership, convert, entry_id, is_majority};
+use crate::raft::state::history::History;
+use crate::raft::{Member, Membership, convert, entry_id, is_majority, stable_hash};
 use crate::storage::{Lineage, NO_CLUSTER, ReplicaRef, entries_conflict};
 
 /// How this replica came into contact with a peer, from the weakest to the strongest evidence.

@@ -1,7 +1,7 @@
 //! Compares a peer's log with this replica's. Pure.
 
 use super::info::PeerInfo;
-use crate::peers::timings::CURRENT_LEADER_WITHIN;
+use crate::peers::CURRENT_LEADER_WITHIN;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PeerLog {

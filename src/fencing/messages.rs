@@ -11,8 +11,7 @@ use super::reason::{
 use super::round::{Cause, SilentAddress};
 use super::state::{Disk, NodeState, Phase};
 use crate::limits::SET_ASIDE_KEPT_MAX;
-use crate::peers::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};
-use crate::peers::transport::CallError;
+use crate::peers::{CALL_WAIT, CallError, JOIN_GIVE_UP, SILENCE_WAIT};
 use crate::quorum::Fault;
 use crate::storage::{Fence, FenceKind, NO_CLUSTER, ReplicaRef};
 

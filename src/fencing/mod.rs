@@ -7,14 +7,23 @@
 
 pub(crate) mod address_hints;
 mod describe;
-pub(crate) mod info;
-pub(crate) mod local;
+mod info;
+mod local;
 mod logs;
 pub(crate) mod messages;
-pub(crate) mod prober;
-pub(crate) mod processes;
-pub(crate) mod reason;
+mod prober;
+mod processes;
+mod reason;
 mod resolve;
-pub(crate) mod round;
+mod round;
 pub(crate) mod rules;
 pub(crate) mod state;
+
+pub(crate) use info::{Mismatch, PeerInfo, labels_differ, sample_from_pb};
+pub(crate) use local::{LocalState, RecoveryRequest};
+pub(crate) use prober::{Probe, Prober, RaftPeers};
+pub(crate) use processes::ProcessTable;
+pub(crate) use reason::{Problem, Reason, Reset};
+pub(crate) use round::ProbeRound;
+pub(crate) use rules::{Action, check_recovery, decide, has_newer_candidate, restarted_member};
+pub(crate) use state::{ClusterOptions, Disk, NodeState, Phase, Watchdog};

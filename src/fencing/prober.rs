@@ -14,14 +14,11 @@ use super::resolve::{Target, by_address, optional_addresses, resolve};
 use super::round::{Cause, ProbeRound, SilentAddress};
 use crate::limits::{PEER_CONNECTIONS_MAX, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
-use crate::peers::connections::PeerPool;
-use crate::peers::member::ProbeTime;
-use crate::peers::resolver::{KnownAddresses, Resolver};
-use crate::peers::table::PeerTable;
-use crate::peers::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
-use crate::peers::transport::{Call, CallError, Lane, Route, Transport};
-use crate::raft::state::machine::Machine;
-use crate::raft::types::{Membership, convert};
+use crate::peers::{
+    Call, CallError, KnownAddresses, Lane, PROBE_TIMEOUT, PeerPool, PeerTable, ProbeTime,
+    ROUND_TRIP_TIMEOUT, Resolver, Route, Transport,
+};
+use crate::raft::{Machine, Membership, convert};
 use crate::time::clock::Clock;
 
 /// Limit on probed non-member addresses. The other half of the connections is reserved for Raft.

@@ -9,8 +9,7 @@ use tokio::time::Instant;
 use super::info::{Contact, Mismatch, PeerInfo};
 use super::round::ProbeRound;
 use crate::pb::v1;
-use crate::peers::timings::{CALL_WAIT, FOREIGN_FOR};
-use crate::peers::transport::{CallError, Route, check_version};
+use crate::peers::{CALL_WAIT, CallError, FOREIGN_FOR, Route, check_version};
 use crate::storage::{NO_CLUSTER, ReplicaRef};
 
 /// Limit on tracked processes. The least recently seen one is evicted first.

@@ -1,7 +1,7 @@
 //! Why a replica waits, is fenced, or cannot serve. `messages.rs` has the operator messages.
 
 use super::round::SilentAddress;
-use crate::raft::types::Member;
+use crate::raft::Member;
 use crate::storage::{Fence, NodeMetadata, ReplicaRef};
 
 /// Why a replica is not running Raft. A `String` is the name of a peer.

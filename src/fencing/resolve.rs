@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::info::PeerInfo;
-use crate::peers::resolver::{LookupError, Resolver};
+use crate::peers::{LookupError, Resolver};
 
 /// A configured name and the result of resolving it.
 #[derive(Debug, Clone)]

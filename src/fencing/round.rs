@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 
 use super::info::{Contact, Mismatch, PeerInfo};
-use crate::peers::resolver::LookupError;
-use crate::peers::transport::CallError;
+use crate::peers::{CallError, LookupError};
 use crate::storage::ReplicaRef;
 
 /// Why an address has no usable peer.

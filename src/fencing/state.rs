@@ -7,8 +7,9 @@ use tokio::time::Instant;
 
 use super::reason::{Problem, Reason};
 use crate::quorum::Fault;
-use crate::raft::state::history::{History, stable_hash};
-use crate::recovery::member_state::PersistedMemberState;
+use crate::raft::stable_hash;
+use crate::raft::state::history::History;
+use crate::recovery::PersistedMemberState;
 use crate::storage::{Identity, Lineage, NodeMetadata, PeerDurableIndexes};
 
 /// How many address changes a replica remembers.

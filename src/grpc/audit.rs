@@ -4,7 +4,7 @@ use tonic::Request;
 
 use crate::pb::v1::change_members_request::Change;
 use crate::pb::v1::{ChangeMembersRequest, ChangeMembersResponse, Fault};
-use crate::peers::transport::{CallError, Route};
+use crate::peers::{CallError, Route};
 use crate::telemetry::audit::{AuditOutcome, Line, Record};
 use crate::telemetry::trace::Context;
 

@@ -25,9 +25,8 @@ use crate::pb::v1::{
     self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
     ReadIndexRequest, ReadIndexResponse,
 };
-use crate::peers::resolver::Resolver;
-use crate::peers::transport::{
-    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
+use crate::peers::{
+    Call, CallError, Lane, Peer, RequestStream, Resolver, ResponseFuture, ResponseStream, Transport,
 };
 use crate::tls::peers::PeerCredentials;
 

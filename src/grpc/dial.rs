@@ -15,7 +15,7 @@ use tower::{BoxError, ServiceExt as _};
 
 use super::security::PeerSecurity;
 use crate::limits::PEER_CONNECT_TIMEOUT;
-use crate::peers::resolver::Resolver;
+use crate::peers::Resolver;
 use crate::tls::BoxedIo;
 
 /// Opens the successive connections of one gRPC channel.

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 use crate::limits::BATCH_BYTES_MAX;
 use crate::pb::v1::{ProposeReply, ProposeRequest};
-use crate::peers::transport::{CallError, RequestStream, ResponseFuture, ResponseStream, Route};
+use crate::peers::{CallError, RequestStream, ResponseFuture, ResponseStream, Route};
 
 /// Whether `request` goes over a stream, which would keep the buffers of a large one.
 pub(super) fn uses_stream(request: &ProposeRequest) -> bool {

@@ -20,7 +20,7 @@ use tonic::transport::Endpoint;
 use super::route;
 use crate::limits::PEER_HANDSHAKE_TIMEOUT;
 use crate::pb::v1::{IdentifyRequest, cluster_client::ClusterClient};
-use crate::peers::transport::Route;
+use crate::peers::Route;
 use crate::tls::BoxedIo;
 use crate::tls::peers::Mode;
 

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
-use crate::peers::transport::{CallError, Route};
+use crate::peers::{CallError, Route};
 
 const CLUSTER: &str = "quorumgate-cluster";
 const FROM: &str = "quorumgate-from";

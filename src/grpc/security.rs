@@ -18,7 +18,7 @@ use super::accept::AcceptedConnection;
 use super::plaintext::{self, Cluster, Fallback, TLS_PREFERRED, TLS_REQUIRED};
 use super::wrong_port;
 use crate::limits::{PEER_CONNECTIONS_ACCEPTED_MAX, PEER_GREETING_TIMEOUT, PEER_HANDSHAKE_TIMEOUT};
-use crate::runtime::log_throttle::LogThrottle;
+use crate::runtime::LogThrottle;
 use crate::tls::peers::{Mode, PeerCredentials, PeerTls};
 use crate::tls::{BoxedIo, LoadError};
 

@@ -22,9 +22,9 @@ use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
 use crate::pb::v1::forwarding_server::{Forwarding, ForwardingServer};
 use crate::pb::v1::{self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse};
-use crate::peers::transport::{CallError, ResponseStream};
-use crate::replica::service::Service;
-use crate::runtime::log_throttle::LogThrottle;
+use crate::peers::{CallError, ResponseStream};
+use crate::replica::Service;
+use crate::runtime::LogThrottle;
 use crate::tls::BoxedIo;
 
 /// Pause after a failed accept, for example when file descriptors have run out.

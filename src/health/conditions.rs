@@ -10,8 +10,7 @@ use crate::telemetry::HealthIssue::{
     LinkDown, MemberDown, MemberRefuses, MemoryLow, NoCluster, NoLeader, NoQuorum, NoRoom,
     PeerPortOpen, Removed, Slow, TooFewVoters, Unaudited,
 };
-use crate::write::capacity::Capacity;
-use crate::write::outcomes::SLOW;
+use crate::write::{Capacity, SLOW};
 
 pub(super) const NOT_A_MEMBER: &str = "this replica is not a member of its cluster yet";
 const BEHIND_REMEDY: &str = "if this persists, check the load on its disk";

@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-use crate::fencing::info::Mismatch;
-use crate::fencing::messages;
+use crate::fencing::{Mismatch, messages};
 use crate::storage::ReplicaRef;
 use crate::telemetry::HealthIssue;
 

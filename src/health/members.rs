@@ -3,15 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::members::target::effective_target;
+use crate::members::effective_target;
 use crate::pb::v1;
 use crate::quorum::slots::{Policy, slot_for};
 use crate::quorum::{Evidence, Fault, Quorum};
-use crate::raft::types::voters_of;
-use crate::raft::{Observer, Status};
+use crate::raft::{Observer, Status, voters_of};
 use crate::telemetry::BuildInfo;
 use crate::time::clock::{Clock, UnixNanos, rfc3339};
-use crate::write::capacity::Capacities;
+use crate::write::Capacities;
 
 /// A member's Raft role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,14 +7,23 @@
 //! The outcomes of requests say whether a replica works, and `quorum` says why not. Without recent requests,
 //! `quorum` also predicts whether the next one would succeed.
 
-pub(crate) mod conditions;
-pub(crate) mod finding;
-pub(crate) mod logger;
-pub(crate) mod members;
+mod conditions;
+mod finding;
+mod logger;
+mod members;
 mod outage;
-pub(crate) mod placement;
-pub(crate) mod ready;
-pub(crate) mod sample;
+mod placement;
+mod ready;
+mod sample;
 #[cfg(test)]
 mod tests;
-pub(crate) mod verdict;
+mod verdict;
+
+pub(crate) use conditions::OPEN_PORT_REMEDY;
+pub(crate) use finding::Finding;
+pub(crate) use logger::HealthLogger;
+pub(crate) use members::{MemberStatus, MemberView, Role};
+pub(crate) use placement::shared_nodes;
+pub(crate) use ready::{Check, Health};
+pub(crate) use sample::Collector;
+pub(crate) use verdict::Verdict;

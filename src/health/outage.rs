@@ -3,7 +3,7 @@
 use super::finding::Finding;
 use super::members::MemberStatus;
 use super::sample::{DiskState, Sample};
-use crate::peers::timings::PROBE_INTERVAL;
+use crate::peers::PROBE_INTERVAL;
 use crate::quorum::{Ability, Fault, majority};
 use crate::telemetry::HealthIssue::{LeaderUnreachable, NoLeader, NoQuorum};
 

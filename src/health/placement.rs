@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::sample::Sample;
 use crate::api::cluster::Issue;
-use crate::peers::table::PeerTable;
+use crate::peers::PeerTable;
 
 /// A notice for each node with several voters if the other voters are no majority.
 pub(crate) fn shared_nodes(sample: &Sample, own: &str, table: &PeerTable) -> Vec<Issue> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::conditions::Conditions;
 use super::sample::Sample;
 use crate::quorum::{Fault, majority};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::HealthIssue::{
     self, Behind, Disagrees, DiskFull, DiskStalled, LeaderUnreachable, NoCluster, NoLeader,
     NoQuorum, NoRoom, Removed, Unaudited,

@@ -7,20 +7,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::members::{MemberStatus, MemberView};
-use crate::fencing::info::Mismatch;
-use crate::fencing::processes::ProcessTable;
-use crate::fencing::reason::Problem;
-use crate::fencing::state::NodeState;
-use crate::members::target::{effective_target, may_be_promoted};
-use crate::peers::table::PeerTable;
-use crate::peers::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT, Timing};
+use crate::fencing::{Mismatch, NodeState, Problem, ProcessTable};
+use crate::members::{effective_target, may_be_promoted};
+use crate::peers::{DISK_TIMEOUT, PeerTable, SLOW_DISK_COMMIT_TIMEOUT, Timing};
 use crate::quorum::{Fault, Quorum};
-use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::{Observer, Raft};
+use crate::raft::{DiskSpace, Observer, Raft};
 use crate::storage::ReplicaRef;
 use crate::telemetry::audit;
-use crate::write::capacity::Capacity;
-use crate::write::outcomes::{Outcomes, Recent};
+use crate::write::{Capacity, Outcomes, Recent};
 
 /// Whether the disks have enough free space for pushes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,12 +6,12 @@ use super::logger::HealthLogger;
 use super::members::{MemberStatus, Role};
 use super::sample::{DiskState, Sample};
 use super::verdict::Verdict;
-use crate::peers::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT, Timing};
+use crate::peers::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT, Timing};
 use crate::quorum::{Evidence, Fault, Quorum};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::HealthIssue;
 use crate::time::clock::UnixNanos;
-use crate::write::outcomes::Recent;
+use crate::write::Recent;
 
 const GRACE: Duration = Duration::from_secs(2);
 const NOW: UnixNanos = UnixNanos(1_700_000_100_000_000_000);

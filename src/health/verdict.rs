@@ -9,7 +9,7 @@ use super::ready::Health;
 use super::sample::Sample;
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::quorum::{Ability, Fault};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::HealthIssue::{
     Behind, DiskFull, Failed, LeaderUnreachable, NoCluster, NoLeader, NoQuorum, Removed,
 };

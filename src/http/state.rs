@@ -28,13 +28,12 @@ use crate::auth::Caller;
 use crate::group::BatchFormat;
 use crate::group::{View, shorten};
 use crate::limits::REFUSAL_BYTES_LOGGED;
-use crate::replica::Replica;
-use crate::replica::read::ReadResult;
+use crate::replica::{ReadResult, Replica};
 use crate::settings::Settings;
 use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::trace::Span;
 use crate::telemetry::{Metrics, audit};
-use crate::write::attempt::Applied;
+use crate::write::Applied;
 
 const INDEX: HeaderName = HeaderName::from_static("x-quorumgate-index");
 const TERM: HeaderName = HeaderName::from_static("x-quorumgate-term");

@@ -12,9 +12,8 @@ use super::lag::lag_reason;
 use super::target::stored_target;
 use crate::pb::v1::change_members_request::Change;
 use crate::quorum::slots::{VoterSlot, slot_for};
-use crate::raft::Status;
-use crate::raft::types::{Membership, voters_of};
-use crate::runtime::log_throttle::LogThrottle;
+use crate::raft::{Membership, Status, voters_of};
+use crate::runtime::LogThrottle;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// How long a learner has to keep up before it becomes a voter.

@@ -16,18 +16,14 @@ use super::transfer::{Cause, LeaderTransfer};
 use crate::group;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::peers::connections::PeerPool;
-use crate::peers::table::PeerTable;
-use crate::peers::transport::{Call, Lane, Peer};
+use crate::peers::{Call, Lane, Peer, PeerPool, PeerTable};
 use crate::quorum::slots::Policy;
 use crate::quorum::{Objection, Quorum};
-use crate::raft::error::Unavailable;
-use crate::raft::node::leader::Leader;
-use crate::raft::types::{Membership, MembershipChange, NodeId};
-use crate::raft::{Observer, Raft, Status};
+use crate::raft::{
+    Leader, Membership, MembershipChange, NodeId, Observer, Raft, Status, Unavailable,
+};
 use crate::telemetry::trace::Span;
-use crate::write::capacity::Capacities;
-use crate::write::proposer::Proposer;
+use crate::write::{Capacities, Proposer};
 
 /// Makes the process silent for this time, or else makes it exit.
 pub(crate) type FaultHook = fn(Option<Duration>);

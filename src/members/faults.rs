@@ -10,10 +10,10 @@ use super::error::error_from_pb;
 use crate::limits::SILENCE_MAX;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::peers::transport::Lane;
+use crate::peers::Lane;
 use crate::quorum::Quorum;
 use crate::raft::Status;
-use crate::runtime::task::spawn;
+use crate::runtime::spawn;
 
 /// The time for the response to reach the caller, possibly through the replica that is about to fail.
 const DELAY: Duration = Duration::from_millis(250);

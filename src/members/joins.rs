@@ -8,9 +8,8 @@ use super::error::MembershipError::{self, Permanent, Retryable};
 use super::target::{members_with_target, raise_target, stored_target};
 use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
-use crate::peers::transport::{CallError, Lane, check_version};
-use crate::raft::Status;
-use crate::raft::types::{Member, Membership, MembershipChange, NodeId};
+use crate::peers::{CallError, Lane, check_version};
+use crate::raft::{Member, Membership, MembershipChange, NodeId, Status};
 
 /// The timeout for identifying a replica that an operator adds.
 const INVITE_TIMEOUT: Duration = Duration::from_secs(2);

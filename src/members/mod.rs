@@ -4,12 +4,18 @@
 //! Never: a learner is promoted before it has caught up.
 
 pub(crate) mod autopilot;
-pub(crate) mod changes;
+mod changes;
 pub(crate) mod error;
 mod faults;
 mod joins;
 pub(crate) mod lag;
 pub(crate) mod step_down;
-pub(crate) mod target;
+mod target;
 pub(crate) mod transfer;
 mod votes;
+
+pub(crate) use autopilot::CleanUp;
+pub(crate) use changes::{FaultHook, Members, MembershipRequest};
+pub(crate) use error::MembershipError;
+pub(crate) use target::{effective_target, may_be_promoted, members_with_target};
+pub(crate) use transfer::LeaderTransfer;

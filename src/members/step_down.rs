@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::transfer::{Cause, LeaderTransfer};
-use crate::peers::timings::MONITOR_INTERVAL;
+use crate::peers::MONITOR_INTERVAL;
 use crate::quorum::Evidence;
-use crate::raft::log::disk_space::DiskSpace;
+use crate::raft::DiskSpace;
 
 /// Pause after an attempt, whether or not it succeeded.
 const PAUSE: Duration = Duration::from_secs(5);

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::quorum::slots::{PromotionBlocker, slot_for};
-use crate::raft::Status;
-use crate::raft::types::{Member, Membership, voters_of};
+use crate::raft::{Member, Membership, Status, voters_of};
 
 /// The target stored in the membership; 0: never set.
 pub(super) fn stored_target(membership: &Membership) -> usize {

@@ -8,10 +8,9 @@ use tokio::time::{Instant, timeout};
 
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::lag::lag_reason;
-use crate::peers::table::PeerTable;
+use crate::peers::PeerTable;
 use crate::quorum::{Evidence, Fault, Quorum};
-use crate::raft::log::disk_monitor::DiskMonitor;
-use crate::raft::{Observer, Raft, Status};
+use crate::raft::{DiskMonitor, Observer, Raft, Status};
 use crate::telemetry::trace::{Span, key};
 
 /// How long a successor may take to become the leader, in addition to its fsyncs.

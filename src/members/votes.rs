@@ -8,8 +8,7 @@ use super::lag::lag_reason;
 use super::target::{effective_target, members_with_target, raise_target, stored_target};
 use crate::limits::MEMBERS_MAX;
 use crate::quorum::slots::VoterSlot;
-use crate::raft::Status;
-use crate::raft::types::{Membership, MembershipChange, NodeId};
+use crate::raft::{Membership, MembershipChange, NodeId, Status};
 
 impl Members {
     /// The target voter count of this membership; 0: every caught-up learner is promoted.

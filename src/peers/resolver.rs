@@ -14,8 +14,7 @@ use tokio::time::Instant;
 
 use crate::limits::{PEER_LOOKUP_GRACE, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT, PEER_NAMES_MAX};
 use crate::quorum::Fault;
-use crate::runtime::log_throttle::LogThrottle;
-use crate::runtime::watch;
+use crate::runtime::{LogThrottle, watch};
 
 /// The last known addresses, by `host:port`.
 pub(crate) type KnownAddresses = BTreeMap<String, BTreeSet<SocketAddr>>;

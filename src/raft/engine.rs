@@ -30,13 +30,8 @@ use super::state::store::{Openraft, StateStore};
 use super::state::writer::StateWriter;
 use crate::limits::SNAPSHOT_TIMEOUT;
 use crate::memory::EagerRelease;
-use crate::peers::connections::PeerPool;
-use crate::peers::incarnations::Incarnations;
-use crate::peers::table::PeerTable;
-use crate::peers::timings::{DISK_TIMEOUT, Timing};
-use crate::runtime::blocking;
-use crate::runtime::task::spawn;
-use crate::runtime::ticks::Ticks;
+use crate::peers::{DISK_TIMEOUT, Incarnations, PeerPool, PeerTable, Timing};
+use crate::runtime::{Ticks, blocking, spawn};
 
 /// Shutdown timeout for closing the log, which is the last step.
 const LOG_STOP_TIMEOUT: Duration = Duration::from_secs(5);

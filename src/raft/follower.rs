@@ -27,10 +27,9 @@ use super::state::store::Openraft;
 use super::types::{AppendRequest, AppendResult, convert};
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::pb::v1;
-use crate::peers::incarnations::Incarnations;
-use crate::peers::transport::{CallError, ResponseStream, Route};
+use crate::peers::{CallError, Incarnations, ResponseStream, Route};
 use crate::quorum::Fault;
-use crate::runtime::pipeline::pipelined;
+use crate::runtime::pipelined;
 use crate::telemetry::trace::{Span, key};
 
 pub(crate) struct Follower {

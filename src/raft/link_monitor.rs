@@ -18,11 +18,10 @@ use super::observer::Observer;
 use super::status::Status;
 use crate::pb::links::CheckRequest;
 use crate::peers::links::View;
-use crate::peers::table::PeerTable;
-use crate::peers::timings::{
-    LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, MONITOR_INTERVAL, SLOW_DISK_LAG_TIMEOUT,
+use crate::peers::{
+    CallError, LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, Lane, MONITOR_INTERVAL, Peer,
+    PeerTable, SLOW_DISK_LAG_TIMEOUT,
 };
-use crate::peers::transport::{CallError, Lane, Peer};
 use crate::quorum::{Fault, LinkHealth, Progress};
 
 /// Larger than a jumbo frame, and smaller than TCP's initial congestion window.

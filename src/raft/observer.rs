@@ -11,10 +11,7 @@ use super::log::disk_monitor::DiskMonitor;
 use super::log::disk_space::DiskSpace;
 use super::status::Status;
 use super::types::Member;
-use crate::peers::connections::PeerPool;
-use crate::peers::table::PeerTable;
-use crate::peers::timings::PROBE_INTERVAL;
-use crate::peers::transport::Lane;
+use crate::peers::{Lane, PROBE_INTERVAL, PeerPool, PeerTable};
 use crate::quorum::{Ability, Evidence, Fault, History, Quorum};
 
 /// The sources of evidence about this replica and the other members.

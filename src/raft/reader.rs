@@ -21,8 +21,8 @@ use super::types::{TypeConfig, convert};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::READ_QUEUE_LEN;
 use crate::pb::v1;
-use crate::peers::transport::Lane;
-use crate::runtime::task::spawn;
+use crate::peers::Lane;
+use crate::runtime::spawn;
 use crate::telemetry::trace::{Context, Span};
 
 /// The timeout of one attempt; a leader that has lost its quorum does not respond.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::network::followers::time_since_ack;
 use super::types::{LogId, Membership, Metrics, NodeId, StoredMembership, Vote};
-use crate::peers::timings::Timing;
+use crate::peers::Timing;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Status {

@@ -7,11 +7,7 @@ use std::io;
 use std::path::Path;
 
 use crate::group::{GroupStore, Restore};
-use crate::raft::error::Error;
-use crate::raft::state::last_applied::LastApplied;
-use crate::raft::state::pieces::LAST_APPLIED_KEY;
-use crate::raft::state::snapshots;
-use crate::raft::types::convert;
+use crate::raft::{Error, LAST_APPLIED_KEY, LastApplied, convert, snapshots};
 use crate::storage;
 use crate::storage::{
     CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,

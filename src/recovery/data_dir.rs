@@ -4,8 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::instrument::fault_injection::{self, Bug};
-use crate::raft::error::Error;
-use crate::raft::types::NodeId;
+use crate::raft::{Error, NodeId};
 use crate::runtime::random::random;
 use crate::storage::{DataDir, Identity, NO_CLUSTER};
 

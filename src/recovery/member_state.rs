@@ -1,11 +1,9 @@
 //! The member state that a replica reads from its disk before Raft starts.
 
 use super::recovered::{Recovered, unreadable_entry};
-use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
-use crate::raft::log::store::{known_committed, last_log_id};
 use crate::raft::state::history::History;
-use crate::raft::types::{LeaderId, LogId, Membership};
+use crate::raft::{Error, LeaderId, LogId, Membership, known_committed, last_log_id};
 use crate::storage::PeerDurableIndexes;
 
 /// What an intact disk records about a replica's log and membership.

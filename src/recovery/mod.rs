@@ -6,7 +6,11 @@
 
 pub(crate) mod content;
 pub(crate) mod data_dir;
-pub(crate) mod member_state;
+mod member_state;
 pub(crate) mod offline;
-pub(crate) mod recovered;
-pub(crate) mod served;
+mod recovered;
+mod served;
+
+pub(crate) use member_state::PersistedMemberState;
+pub(crate) use recovered::{Recovered, unreadable_entry};
+pub(crate) use served::{BACKUP_JOB, is_client_change};

@@ -12,14 +12,10 @@ use super::data_dir::Options;
 use super::served::is_client_change;
 use crate::group::BatchFormat;
 use crate::group::change::Batch;
-use crate::raft::error::Error;
-use crate::raft::log::store::{LogStore, last_log_id, read_bytes_max};
-use crate::raft::state::last_applied::LastApplied;
-use crate::raft::state::machine::{Machine, decode};
-use crate::raft::state::snapshots::{self, Snapshots};
-use crate::raft::state::store::StateStore;
-use crate::raft::state::writer::StateWriter;
-use crate::raft::types::{Membership, Payload, convert};
+use crate::raft::{
+    Error, LastApplied, LogStore, Machine, Membership, Payload, Snapshots, StateStore, StateWriter,
+    convert, decode, last_log_id, read_bytes_max, snapshots,
+};
 use crate::storage;
 use crate::storage::{DataDir, Identity, Kind, Options as LogOptions, RaftLog, Record};
 use crate::telemetry::Metrics;

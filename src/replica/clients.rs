@@ -10,14 +10,11 @@ use super::read::{self, Consistency, ReadResult};
 use super::running::Running;
 use crate::group::change::Mutation;
 use crate::group::{BatchFormat, Footprint, View};
-use crate::members::changes::MembershipRequest;
-use crate::members::error::MembershipError;
+use crate::members::{MembershipError, MembershipRequest};
 use crate::pb::v1::Fault;
 use crate::pb::v1::change_members_request::Change as PbChange;
-use crate::raft::error::Unavailable;
-use crate::raft::state::export::SnapshotExport;
-use crate::write::admission::check_size;
-use crate::write::attempt::Applied;
+use crate::raft::{SnapshotExport, Unavailable};
+use crate::write::{Applied, check_size};
 
 /// How long a request waits for a replica that is starting.
 const START_WAIT: Duration = Duration::from_secs(5);

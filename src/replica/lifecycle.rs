@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use super::Replica;
 use super::running::Running;
 use crate::members::transfer::Cause;
-use crate::raft::error::Error;
-use crate::runtime::task::spawn;
+use crate::raft::Error;
+use crate::runtime::spawn;
 
 impl Replica {
     /// Publishes the started Raft instance and wakes the waiting requests.

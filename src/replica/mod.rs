@@ -7,18 +7,23 @@
 //! The handle's methods are grouped by caller: `clients` for requests, `signals` for probes, status and
 //! self-metrics, and `lifecycle` for starting and stopping. `Running` never leaves this module.
 
-pub(crate) mod clients;
+mod clients;
 mod lifecycle;
 mod quorum_wait;
-pub(crate) mod read;
+mod read;
 pub(crate) mod running;
 mod selected;
-pub(crate) mod service;
+mod service;
 mod signals;
 pub(crate) mod start;
 pub(crate) mod status;
 #[cfg(test)]
 pub(crate) mod tests;
+
+pub(crate) use clients::MemberChange;
+pub(crate) use read::{Consistency, ReadResult};
+pub(crate) use service::Service;
+pub(crate) use status::ClusterStatus;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -28,11 +33,9 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use self::running::Running;
-use crate::fencing::local::LocalState;
-use crate::fencing::processes::ProcessTable;
-use crate::fencing::state::NodeState;
-use crate::peers::table::PeerTable;
-use crate::raft::error::Unavailable;
+use crate::fencing::{LocalState, NodeState, ProcessTable};
+use crate::peers::PeerTable;
+use crate::raft::Unavailable;
 use crate::runtime::watch;
 use crate::storage::{DataDir, NO_CLUSTER};
 use crate::time::clock::UnixNanos;

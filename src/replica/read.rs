@@ -7,8 +7,7 @@ use tokio::time::Instant;
 use super::running::Running;
 use crate::group::View;
 use crate::instrument::fault_injection::{self, Bug};
-use crate::raft::error::Unavailable;
-use crate::raft::reader::ReadIndex;
+use crate::raft::{ReadIndex, Unavailable};
 use crate::telemetry::trace::Span;
 
 /// How fresh a read has to be.

@@ -8,44 +8,28 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use crate::api::cluster::Failover;
-use crate::fencing::processes::ProcessTable;
-use crate::fencing::state::NodeState;
-use crate::health::members::MemberView;
-use crate::health::sample::Collector;
-
+use crate::fencing::{NodeState, ProcessTable};
+use crate::health::{Collector, MemberView};
 use crate::limits::Limits;
-use crate::members::autopilot::{self, CleanUp};
-use crate::members::changes::{FaultHook, Members};
-use crate::members::step_down;
-use crate::members::transfer::LeaderTransfer;
+use crate::members::{CleanUp, FaultHook, LeaderTransfer, Members, autopilot, step_down};
 use crate::memory;
 use crate::pb::v1;
-use crate::peers::connections::PeerPool;
-use crate::peers::table::PeerTable;
-use crate::peers::timings::Timing;
-use crate::peers::transport::{Route, Transport};
+use crate::peers::{PeerPool, PeerTable, Route, Timing, Transport};
 use crate::quorum::slots;
-use crate::raft::error::Error;
-use crate::raft::log::disk_monitor::DiskMonitor;
-use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::state::snapshots::Snapshots;
-use crate::raft::types::convert;
-use crate::raft::{Engine, QUORUM_AGE_UNKNOWN, Raft, housekeeping};
-use crate::recovery::recovered::Recovered;
-use crate::runtime::blocking;
-use crate::runtime::task::spawn;
+use crate::raft::{
+    DiskMonitor, DiskSpace, Engine, Error, QUORUM_AGE_UNKNOWN, Raft, Snapshots, convert,
+    housekeeping,
+};
+use crate::recovery::Recovered;
+use crate::runtime::{blocking, spawn};
 use crate::storage::{Identity, RaftLog};
 use crate::telemetry;
 use crate::telemetry::audit;
 use crate::time::clock::Clock;
-use crate::write::admission::Admission;
-use crate::write::capacity::Capacities;
-use crate::write::committer::{Committer, QuotaLookup};
-use crate::write::format::FormatSelector;
-use crate::write::proposer::Proposer;
-use crate::write::time::AgreedTime;
-use crate::write::window::DowngradeWindow;
-use crate::write::{expiry, upkeep};
+use crate::write::{
+    Admission, AgreedTime, Capacities, Committer, DowngradeWindow, FormatSelector, Proposer,
+    QuotaLookup, expiry, upkeep,
+};
 
 /// The configuration of a running replica.
 #[derive(Clone)]

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::Replica;
 use crate::group::{RemovedKeys, RequestId};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::time::clock::UnixNanos;
 
 /// Poll interval. A replica that has just started hears from its peers within a second.

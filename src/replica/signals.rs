@@ -9,15 +9,11 @@ use super::Replica;
 use super::running::Running;
 use super::status::{self, ClusterStatus};
 use crate::api::cluster::{Heartbeats, Issue};
-use crate::health::logger::HealthLogger;
-use crate::health::placement::shared_nodes;
-use crate::health::ready::Health;
-use crate::health::verdict::Verdict;
+use crate::health::{Health, HealthLogger, Verdict, shared_nodes};
 use crate::pb::v1;
-use crate::runtime::blocking;
-use crate::runtime::task::spawn;
+use crate::runtime::{blocking, spawn};
 use crate::telemetry::StateGauges;
-use crate::write::upgrade::UpgradeStatus;
+use crate::write::UpgradeStatus;
 
 /// How often health issues are evaluated for the log.
 const HEALTH_LOG_INTERVAL: Duration = Duration::from_secs(1);

@@ -5,15 +5,11 @@ use std::time::Duration;
 
 use super::running::Running;
 use crate::api::cluster::{Failover, Heartbeats, Issue};
-use crate::fencing::processes::ProcessTable;
-use crate::fencing::state::{NodeState, Phase};
-use crate::health::finding::Finding;
-use crate::health::members::{MemberStatus, Role};
-use crate::health::verdict::Verdict;
+use crate::fencing::{NodeState, Phase, ProcessTable};
+use crate::health::{Finding, MemberStatus, Role, Verdict};
 use crate::quorum::Fault;
 use crate::telemetry::{HealthIssue, StateGauges};
-use crate::write::capacity::Capacity;
-use crate::write::upgrade::UpgradePhase;
+use crate::write::{Capacity, UpgradePhase};
 
 /// The log positions of one replica. `purged` and `snapshot` never exceed the applied index. On a
 /// leader, all committed entries were in its log; a follower may have them from a snapshot.

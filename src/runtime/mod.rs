@@ -4,9 +4,15 @@
 //! on the disk.
 
 pub(crate) mod blocking;
-pub(crate) mod log_throttle;
-pub(crate) mod pipeline;
+mod log_throttle;
+mod pipeline;
 pub(crate) mod random;
-pub(crate) mod task;
-pub(crate) mod ticks;
+mod task;
+mod ticks;
 pub(crate) mod watch;
+
+pub(crate) use blocking::{in_place, spawn_blocking};
+pub(crate) use log_throttle::LogThrottle;
+pub(crate) use pipeline::pipelined;
+pub(crate) use task::spawn;
+pub(crate) use ticks::Ticks;

@@ -17,7 +17,7 @@ use crate::settings::Settings;
 use crate::telemetry::Metrics;
 use crate::tls::peers::PeerCredentials::Generated;
 use crate::tls::peers::{Mode, PeerSettings, PeerTls, generate_secret};
-use crate::write::upgrade::UpgradePhase;
+use crate::write::UpgradePhase;
 
 /// A file in the data directory, with the id of the cluster in which the mode `auto` has become `require`.
 const REQUIRED: &str = "PEER_TLS_REQUIRED";

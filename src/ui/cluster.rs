@@ -3,9 +3,9 @@
 use std::mem::take;
 
 use super::display::count_with_noun;
-use crate::health::members::{MemberStatus, Role};
+use crate::health::{MemberStatus, Role};
 use crate::quorum::Fault;
-use crate::replica::status::ClusterStatus;
+use crate::replica::ClusterStatus;
 
 #[derive(askama::Template)]
 #[template(path = "page/cluster.html")]

@@ -19,11 +19,9 @@ use super::verdict::Verdict;
 use crate::group::change::{Change, Mutation};
 use crate::group::{BatchHeader, Footprint, Forecast, Outcome, RequestId, Size, StateLimits};
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
-use crate::raft::Raft;
-use crate::raft::error::Unavailable;
-use crate::runtime::blocking;
+use crate::raft::{Raft, Unavailable};
 use crate::runtime::random::random;
-use crate::runtime::task::spawn;
+use crate::runtime::{blocking, spawn};
 
 /// The parts into which the memory for entries in flight is divided. A smaller entry never waits.
 const SHARES: u32 = 32;

@@ -3,7 +3,7 @@
 use crate::group::{Outcome, Remark};
 use crate::pb::v1::unavailable::Kind;
 use crate::pb::v1::{self, ProposeReply};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 
 /// The result of a committed and applied change.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use crate::group::Footprint;
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::memory;
 use crate::memory::Limit;
-use crate::peers::table::PeerTable;
+use crate::peers::PeerTable;
 use crate::raft::Raft;
 
 /// The memory of the deduplication window once it is full.

@@ -25,16 +25,13 @@ use crate::group::{
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::v1;
-use crate::peers::table::PeerTable;
-use crate::peers::transport::{CallError, Lane};
+use crate::peers::{CallError, Lane, PeerTable};
 use crate::quorum::{Ability, Fault};
-use crate::raft::error::Unavailable;
-use crate::raft::log::backpressure::{make_room, wait_for_capacity};
-use crate::raft::log::disk_space::{DiskSpace, Reservation};
-use crate::raft::node::leader::{Leader, LeaderPeer};
-use crate::raft::node::operations::AppendError;
-use crate::raft::types::{Command, Reply, convert};
-use crate::raft::{Observer, Raft};
+use crate::raft::log::disk_space::Reservation;
+use crate::raft::{
+    AppendError, Command, DiskSpace, Leader, LeaderPeer, Observer, Raft, Reply, Unavailable,
+    convert, make_room, wait_for_capacity,
+};
 use crate::storage::RaftLog;
 use crate::telemetry;
 use crate::telemetry::trace::key;

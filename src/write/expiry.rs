@@ -10,8 +10,7 @@ use super::proposer::Proposer;
 use super::time::AgreedTime;
 use crate::group::change::Change;
 use crate::limits::EXPIRED_AT_ONCE;
-use crate::raft::Raft;
-use crate::raft::state::machine::Machine;
+use crate::raft::{Machine, Raft};
 use crate::runtime::blocking;
 use crate::time::clock::UnixNanos;
 

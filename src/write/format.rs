@@ -13,7 +13,7 @@ use super::upgrade::{UpgradePhase, UpgradeStatus};
 use super::window::DowngradeWindow;
 use crate::group::BatchFormat;
 use crate::group::change::Change;
-use crate::raft::node::leader::Leader;
+use crate::raft::Leader;
 use crate::runtime::random::random;
 
 /// How long a change waits for the version of a member that has never responded.

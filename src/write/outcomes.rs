@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::attempt::Applied;
 use crate::group::Outcome;
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 
 /// A change that takes this long is slow.
 pub(crate) const SLOW: Duration = Duration::from_millis(500);

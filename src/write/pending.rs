@@ -7,7 +7,7 @@ use super::attempt::Applied;
 use super::spans::ChangeTrace;
 use crate::group::Outcome;
 use crate::group::change::Mutation;
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 
 /// A change that is waiting to be committed, and the channel for its result.
 pub(super) struct PendingChange {

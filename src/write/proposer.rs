@@ -22,7 +22,7 @@ use super::spans::{self, ChangeTrace};
 use crate::group::RequestId;
 use crate::group::change::{Change, Mutation};
 use crate::limits::{BATCHES_IN_FLIGHT, PROPOSE_QUEUE_LEN};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::runtime::random::random;
 use crate::telemetry::audit;
 use crate::telemetry::trace::{Context, Span};

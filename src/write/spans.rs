@@ -4,8 +4,7 @@
 
 use super::attempt::Applied;
 use crate::group::Outcome;
-use crate::raft::error::Unavailable;
-use crate::raft::node::leader::Leader;
+use crate::raft::{Leader, Unavailable};
 use crate::telemetry::redact::without_values;
 use crate::telemetry::trace::{Context, Span};
 

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::peers::table::{CLOCK_TOLERANCE, PeerTable, distance};
+use crate::peers::{CLOCK_TOLERANCE, PeerTable, distance};
 use crate::quorum::majority;
 use crate::raft::Raft;
 use crate::time::clock::{Clock, UnixNanos};

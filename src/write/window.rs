@@ -12,11 +12,9 @@ use parking_lot::Mutex;
 use super::time::AgreedTime;
 use super::upgrade::UpgradePhase;
 use crate::group::BatchFormat;
-use crate::raft::error::Error;
-use crate::raft::types::convert;
-use crate::recovery::recovered::Recovered;
-use crate::runtime::blocking;
-use crate::runtime::log_throttle::LogThrottle;
+use crate::raft::{Error, convert};
+use crate::recovery::Recovered;
+use crate::runtime::{LogThrottle, blocking};
 use crate::storage::{DataDir, Identity, UpgradeRecord};
 use crate::time::clock::UnixNanos;
 

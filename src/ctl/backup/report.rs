@@ -9,7 +9,7 @@ use crate::ctl::groups::import::pusher::IMPORT;
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::ctl::{Answer, Failure};
-use crate::recovery::served::BACKUP_JOB;
+use crate::recovery::BACKUP_JOB;
 use crate::time::clock::{Clock, timestamp};
 
 const METRIC: &str = "quorumgate_backup_last_success_timestamp_seconds";

@@ -23,8 +23,7 @@ use crate::ctl::{Answer, Failure, local_path};
 use crate::group::BatchFormat;
 use crate::os::terminal;
 use crate::pb::v1;
-use crate::peers::transport::Lane;
-
+use crate::peers::Lane;
 use crate::recovery::offline;
 
 pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Answer, Failure> {

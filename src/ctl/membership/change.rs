@@ -12,7 +12,7 @@ use crate::ctl::remote::failover::{RETRY_PAUSE, admin_failure, send_once};
 use crate::ctl::remote::peers::Cluster;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
-use crate::peers::transport::{Lane, Peer as _};
+use crate::peers::{Lane, Peer as _};
 
 /// A change to the cluster. Its operand is an address for `Add`, and otherwise a member's name or id.
 #[derive(Debug, Clone, Copy)]

@@ -18,7 +18,7 @@ use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
-use crate::peers::transport::Lane;
+use crate::peers::Lane;
 
 /// How long after `--drain` a member stays unready, which leaves time to remove it.
 const DRAIN_MARGIN: Duration = Duration::from_secs(30);

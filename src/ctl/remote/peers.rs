@@ -11,7 +11,7 @@ use crate::ctl::Failure;
 use crate::ctl::table::cell;
 use crate::grpc::Connection;
 use crate::pb::v1;
-use crate::peers::transport::{Call, CallError, Lane, Peer as _, ResponseFuture, Route};
+use crate::peers::{Call, CallError, Lane, Peer as _, ResponseFuture, Route};
 use crate::tls::peers::PeerCredentials;
 
 /// A cluster as reported by one replica, and a client of its peer ports.

@@ -12,7 +12,7 @@ use super::{Action, Input, Rule};
 use crate::fencing::info::PeerInfo;
 use crate::fencing::reason::{BootstrapBlocker, Reason, Reset};
 use crate::instrument::fault_injection::{self, Bug};
-use crate::peers::timings::CALL_WAIT;
+use crate::peers::CALL_WAIT;
 use crate::storage::{FenceKind, NO_CLUSTER};
 
 const RULES: [Rule; 5] = [known_node_id, join, yielded, other_cluster, wait_for_calls];

@@ -13,8 +13,8 @@ use crate::fencing::info::{Contact, Mismatch, PeerInfo, labels_differ};
 use crate::fencing::reason::{Reason, Reset};
 use crate::fencing::round::Cause;
 use crate::instrument::fault_injection::{self, Bug};
-use crate::peers::timings::{CALL_WAIT, SILENCE_WAIT};
-use crate::raft::types::is_majority;
+use crate::peers::{CALL_WAIT, SILENCE_WAIT};
+use crate::raft::is_majority;
 use crate::storage::{Fence, FenceKind, NO_CLUSTER};
 
 /// Fences an old member, across restarts, if a successor cluster has served and lists it.

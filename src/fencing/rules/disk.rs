@@ -15,10 +15,10 @@ use crate::fencing::reason::{
 };
 use crate::fencing::round::ProbeRound;
 use crate::limits::SET_ASIDE_KEPT_MAX;
-use crate::peers::timings::{CALL_WAIT, SILENCE_WAIT};
+use crate::peers::{CALL_WAIT, SILENCE_WAIT};
 use crate::quorum::majority;
-use crate::raft::types::{Membership, is_majority};
-use crate::recovery::member_state::PersistedMemberState;
+use crate::raft::{Membership, is_majority};
+use crate::recovery::PersistedMemberState;
 
 /// Decides for a readable disk: resume, wait for confirmation, or stop trusting it.
 pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Action {

@@ -7,8 +7,8 @@ use super::clusters::{store_fence, stored_fence};
 use super::{Action, Input};
 use crate::fencing::info::PeerInfo;
 use crate::fencing::reason::Reason;
-use crate::peers::timings::CALL_WAIT;
-use crate::raft::types::is_majority;
+use crate::peers::CALL_WAIT;
+use crate::raft::is_majority;
 use crate::storage::FenceKind;
 
 /// Fences this replica while another process on a copy of its disk takes precedence. A copy that

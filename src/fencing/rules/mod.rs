@@ -72,9 +72,8 @@ use super::reason::{Distrust, Reason, Reset};
 use super::round::{Cause, ProbeRound};
 use super::state::{Disk, NodeState, Phase, Watchdog};
 use crate::instrument::fault_injection::{self, Bug};
-use crate::peers::timings::SILENCE_WAIT;
-use crate::peers::transport::CallError;
-use crate::raft::types::Member;
+use crate::peers::{CallError, SILENCE_WAIT};
+use crate::raft::Member;
 
 pub(crate) use disk::{has_newer_candidate, restarted_member};
 pub(crate) use recover::check_recovery;

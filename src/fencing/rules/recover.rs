@@ -9,7 +9,8 @@ use crate::fencing::info::{Contact, PeerInfo};
 use crate::fencing::reason::Reason;
 use crate::fencing::round::ProbeRound;
 use crate::fencing::state::NodeState;
-use crate::members::error::MembershipError::{self, Permanent, Retryable};
+use crate::members::MembershipError;
+use crate::members::error::MembershipError::{Permanent, Retryable};
 use crate::storage::NO_CLUSTER;
 
 /// Returns why the recovery is unsafe, if it is. `action` is the decision for the same round.

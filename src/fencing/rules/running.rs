@@ -6,7 +6,7 @@ use super::{Action, Input};
 use crate::fencing::info::PeerInfo;
 use crate::fencing::reason::{Distrust, Problem, Reason};
 use crate::fencing::state::Watchdog;
-use crate::peers::timings::{CURRENT_LEADER_WITHIN, JOIN_GIVE_UP, PROBE_INTERVAL, REJOIN_AFTER};
+use crate::peers::{CURRENT_LEADER_WITHIN, JOIN_GIVE_UP, PROBE_INTERVAL, REJOIN_AFTER};
 
 pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
     let me = input.me;

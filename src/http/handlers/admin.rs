@@ -11,7 +11,7 @@ use crate::http::request::{request_id, selection};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{LogPosition, RequestContext, SharedState};
-use crate::raft::state::export::SnapshotExport;
+use crate::raft::SnapshotExport;
 
 /// Deletes all groups, and responds once that is committed. The Pushgateway only queues the wipe.
 pub(crate) async fn wipe(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {

@@ -7,12 +7,12 @@ use crate::api::cluster::{
 };
 use crate::api::json;
 use crate::group::BatchFormat;
-use crate::health::members::{MemberStatus, Role};
+use crate::health::{MemberStatus, Role};
 use crate::http::response::document::json_response;
 use crate::http::response::reply::Reply;
 use crate::http::state::SharedState;
 use crate::time::clock::rfc3339;
-use crate::write::upgrade::{UpgradePhase, UpgradeStatus};
+use crate::write::{UpgradePhase, UpgradeStatus};
 
 /// Reports this replica's view of the cluster. Needs no leader, so that it works during an outage.
 pub(crate) async fn status(State(state): SharedState) -> Reply {

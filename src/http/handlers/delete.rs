@@ -17,11 +17,10 @@ use crate::http::response::reply::{self, Reply};
 use crate::http::routing::GroupPath;
 use crate::http::spans;
 use crate::http::state::{LogPosition, RequestContext, SharedState};
-use crate::raft::error::Unavailable;
-use crate::replica::Replica;
-use crate::replica::read::Consistency;
+use crate::raft::Unavailable;
+use crate::replica::{Consistency, Replica};
 use crate::telemetry::audit;
-use crate::write::attempt::Applied;
+use crate::write::Applied;
 
 const NOTHING_DELETED: &str = "nothing was deleted: no group has exactly these labels, but the job \
                                has other groups; list or delete them by selector at /api/v1/groups";

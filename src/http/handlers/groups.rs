@@ -24,7 +24,7 @@ use crate::http::response::document::json_response;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::Reply;
 use crate::http::state::{AppState, LogPosition, RequestContext, SharedState, offload};
-use crate::replica::read::Consistency;
+use crate::replica::Consistency;
 use crate::telemetry::audit;
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::time::period;

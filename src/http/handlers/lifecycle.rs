@@ -5,12 +5,12 @@ use axum::response::IntoResponse as _;
 use http::header::{ALLOW, HeaderValue};
 use http::{Method, StatusCode, Uri};
 
-use crate::health::ready::{Check, Health};
+use crate::health::{Check, Health};
 use crate::http::request::consistency;
 use crate::http::request::parameters::Parameters;
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, RequestContext, SharedState};
-use crate::replica::read::Consistency;
+use crate::replica::Consistency;
 
 /// `/-/healthy`.
 pub(crate) async fn health_probe(State(state): SharedState, method: Method) -> Reply {

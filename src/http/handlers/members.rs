@@ -8,7 +8,7 @@ use crate::http::request::selection;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, RequestContext, SharedState};
-use crate::replica::clients::MemberChange;
+use crate::replica::MemberChange;
 use crate::settings::parse_timeout;
 
 /// Adds the replica at `?address=` as a learner.

@@ -15,8 +15,7 @@ use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, HTML, Reply};
 use crate::http::state::{RequestContext, SharedState, offload, restrict};
 use crate::limits::PAGE_QUORUM_WAIT;
-use crate::replica::read::Consistency;
-use crate::replica::status::ClusterStatus;
+use crate::replica::{ClusterStatus, Consistency};
 use crate::time::clock::{Clock, UnixNanos};
 
 /// Renders a page, and returns it with its status.

@@ -29,7 +29,7 @@ use crate::limits::ADDITION_RETRY_MAX;
 use crate::memory::{self, Shortage};
 use crate::telemetry::Loss;
 use crate::telemetry::trace::Span;
-use crate::write::attempt::Applied;
+use crate::write::Applied;
 
 const REPEATED: &str = "an earlier request had this Idempotency-Key, so the body is ignored and this \
                         is the earlier result; use a new key for every push that is not a retry";

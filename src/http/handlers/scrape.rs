@@ -26,7 +26,7 @@ use crate::http::state::{
 };
 use crate::memory::Spare;
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricFamily, MetricType};
-use crate::replica::read::ReadResult;
+use crate::replica::ReadResult;
 use crate::telemetry::trace::{Span, key};
 
 /// Handles a scrape of all groups, or of those that its filter selects.

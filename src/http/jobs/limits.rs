@@ -13,7 +13,7 @@ use crate::group::{JobLimit, JobQuota, JobUsage};
 use crate::reload::Reloaded;
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
-use crate::write::committer::QuotaLookup;
+use crate::write::QuotaLookup;
 
 /// What a limit counts.
 #[derive(Debug, Clone, Copy)]

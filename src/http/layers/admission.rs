@@ -23,7 +23,7 @@ use crate::http::routing::{Permission, Slot};
 use crate::http::state::QueueTime;
 use crate::limits::{EXPRESSION_BYTES_MAX, PAGE_BYTES_MAX, PAGES_PER_MEMORY};
 use crate::memory::{self, Lease, Use};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::Handler;
 use crate::telemetry::audit;
 use crate::telemetry::trace::Span;

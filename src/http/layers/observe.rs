@@ -20,7 +20,7 @@ use crate::http::response::otlp;
 use crate::http::response::reply::Reply;
 use crate::http::spans;
 use crate::limits::REFUSAL_BYTES_LOGGED;
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::client_log::Peer;
 use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::{Handler, Metrics};

@@ -6,7 +6,7 @@ use http::{HeaderMap, HeaderName};
 
 use super::parameters::Parameters;
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::replica::read::Consistency;
+use crate::replica::Consistency;
 use crate::settings::Settings;
 
 const STALENESS_MAX: Duration = Duration::from_hours(24);

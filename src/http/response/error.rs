@@ -8,9 +8,9 @@ use super::reply::{self, Reply};
 use crate::api::error::{Effect, ErrorCode, ErrorHeader};
 use crate::auth::denial::Denial;
 use crate::exposition::ParseError;
-use crate::members::error::MembershipError;
+use crate::members::MembershipError;
 use crate::memory::{self, Shortage};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::{RejectReason, redact};
 
 pub(crate) type ApiResult<T> = Result<T, ApiError>;

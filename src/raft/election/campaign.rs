@@ -9,8 +9,7 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest};
 
 use super::exit::ExitDetector;
 use crate::pb::v1::IdentifyRequest;
-use crate::peers::timings::MONITOR_INTERVAL;
-use crate::peers::transport::{CallError, Lane};
+use crate::peers::{CallError, Lane, MONITOR_INTERVAL};
 use crate::quorum::{Fault, majority};
 use crate::raft::network::Network;
 use crate::raft::node::Raft;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::pb::v1::IdentifyRequest;
-use crate::peers::transport::{CallError, Lane};
+use crate::peers::{CallError, Lane};
 use crate::raft::node::Raft;
 use crate::raft::types::Vote;
 use crate::runtime::watch;

@@ -11,7 +11,7 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 
 use super::exit::ExitDetector;
 use crate::pb::v1;
-use crate::peers::transport::CallError;
+use crate::peers::CallError;
 use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::log::votes::Votes;
 use crate::raft::node::Raft;

@@ -10,10 +10,9 @@ use parking_lot::Mutex;
 
 use super::disk_space::DiskSpace;
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::peers::timings::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
+use crate::peers::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
 use crate::quorum::Fault;
-use crate::runtime::blocking;
-use crate::runtime::ticks::Ticks;
+use crate::runtime::{Ticks, blocking};
 use crate::storage::RaftLog;
 
 /// The slowest fsync that a failover tolerates.

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::group::change::{Change, Mutation};
 use crate::raft::error::Unavailable;
-use crate::runtime::log_throttle::LogThrottle;
+use crate::runtime::LogThrottle;
 use crate::storage::BALLAST_BYTES;
 
 /// The value of `free` before the first sample.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::peers::timings::DISK_TIMEOUT;
+use crate::peers::DISK_TIMEOUT;
 use crate::raft::types::{Vote, convert};
 use crate::runtime::watch;
 use crate::storage::RaftLog;

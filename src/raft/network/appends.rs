@@ -13,7 +13,7 @@ use super::followers::Followers;
 use super::rpc_errors::{RpcResult, protocol_error, rpc_error};
 use super::snapshot_transfer;
 use crate::pb::v1;
-use crate::peers::transport::{Call, CallError, ResponseStream, Route};
+use crate::peers::{Call, CallError, ResponseStream, Route};
 use crate::raft::types::{AppendResult, Entry, Member, convert, traces};
 use crate::telemetry::trace::CancelGuard;
 

@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
 use crate::raft::types::{Metrics, TypeConfig};
-use crate::runtime::task::spawn;
+use crate::runtime::spawn;
 use crate::telemetry::trace::{Context, Span, key};
 
 /// An undecided election's span ends after this time, because only ended spans are exported.

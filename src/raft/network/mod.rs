@@ -35,9 +35,7 @@ use super::log::store::{LogStore, read_bytes_max};
 use super::state::snapshots::SnapshotData;
 use super::types::{AppendRequest, AppendResult, Member, Membership, Metrics, TypeConfig, convert};
 use crate::pb::v1;
-use crate::peers::connections::PeerPool;
-use crate::peers::timings::{DISK_TIMEOUT, Timing};
-use crate::peers::transport::{Call, CallError, Lane, Peer, ResponseFuture};
+use crate::peers::{Call, CallError, DISK_TIMEOUT, Lane, Peer, PeerPool, ResponseFuture, Timing};
 use crate::telemetry::trace::{Span, key};
 
 /// Timeout for opening an append stream, which takes one round trip, or two on a new connection.

@@ -6,7 +6,7 @@ use openraft::AnyError;
 use openraft::errors::{NetworkError, RPCError, Timeout, Unreachable};
 use openraft::network::RPCTypes;
 
-use crate::peers::transport::{Call, CallError, Route};
+use crate::peers::{Call, CallError, Route};
 use crate::raft::types::TypeConfig;
 
 pub(super) type RpcResult<T> = Result<T, RPCError<TypeConfig>>;

@@ -11,12 +11,11 @@ use tokio::sync::mpsc;
 
 use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
 use crate::pb::v1;
-use crate::peers::transport::{CallError, RequestStream};
+use crate::peers::{CallError, RequestStream};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::types::{Vote, convert};
-use crate::runtime::blocking;
-use crate::runtime::task::spawn;
+use crate::runtime::{blocking, spawn};
 use crate::storage::Snapshots;
 
 /// Chunks read ahead of the network.

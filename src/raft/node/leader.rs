@@ -8,8 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
 use super::Raft;
-use crate::peers::connections::PeerPool;
-use crate::peers::transport::{Call, CallError, Lane, Peer, ResponseFuture};
+use crate::peers::{Call, CallError, Lane, Peer, PeerPool, ResponseFuture};
 use crate::raft::types::{Member, Metrics};
 
 /// Added to the timeout of a call, for the network round trip.

@@ -19,9 +19,8 @@ use super::state::machine::Machine;
 use super::state::store::Openraft;
 use super::status::Status;
 use super::types::{LogId, Membership, StoredMembership};
-use crate::peers::connections::PeerPool;
-use crate::peers::timings::Timing;
-use crate::runtime::ticks::Ticks;
+use crate::peers::{PeerPool, Timing};
+use crate::runtime::Ticks;
 
 /// One run of Raft. It holds no open file, because a request may outlive the run.
 pub(crate) struct Raft {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::raft::error::Error as ReplicaError;
+use crate::raft::Error as ReplicaError;
 use crate::storage;
 
 /// Why an offline operation failed. Existing data is unchanged unless the message states otherwise.

@@ -9,7 +9,7 @@ use crate::group::change::{Batch, Mutation};
 use crate::group::{BatchHeader, GroupStore, PushRules, RequestId, StateLimits};
 use crate::persistence;
 use crate::persistence::Contents;
-use crate::raft::types::log_id;
+use crate::raft::log_id;
 use crate::storage::{Identity, LeaderMarks, Lineage};
 use crate::telemetry;
 use crate::time::clock::Clock;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::error::Error;
 use super::recover::{OfflineReplica, check_is_dir};
-use crate::raft::error::Error as ReplicaError;
+use crate::raft::Error as ReplicaError;
 use crate::storage::{Kind, TempCopy, lock_shared};
 
 /// The content of a data directory, read from a scratch copy. Holds a lock, so no replica starts.

@@ -6,10 +6,10 @@ use std::sync::mpsc::sync_channel;
 use super::error::Error;
 use super::summary::{NewReplica, StateSummary};
 use crate::group::GroupStore;
-use crate::raft::error::{Error as ReplicaError, raft_error};
-use crate::raft::state::last_applied::LastApplied;
-use crate::raft::state::snapshots::Snapshots;
-use crate::raft::types::{LogId, Member, Membership, StoredMembership, Vote, convert};
+use crate::raft::{
+    Error as ReplicaError, LastApplied, LogId, Member, Membership, Snapshots, StoredMembership,
+    Vote, convert, raft_error,
+};
 use crate::recovery::data_dir;
 use crate::runtime::random::random;
 use crate::storage::{

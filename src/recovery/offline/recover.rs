@@ -9,11 +9,9 @@ use super::rebuild::{ExistingData, InitialState, new_identity, rebuild, write};
 use super::snapshot::clusters_of;
 use super::summary::{NewReplica, StateSummary};
 use crate::group::{Restore, View};
-use crate::raft::error::Error as ReplicaError;
-use crate::raft::log::store::known_committed;
-use crate::raft::state::export::SnapshotExport;
-use crate::raft::state::machine::Machine;
-use crate::raft::types::{LogId, convert, entry_id};
+use crate::raft::{
+    Error as ReplicaError, LogId, Machine, SnapshotExport, convert, entry_id, known_committed,
+};
 use crate::recovery::content::{Checkpoint, DiskContent};
 use crate::recovery::recovered::for_each_record;
 use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, Options as LogOptions, RaftLog};

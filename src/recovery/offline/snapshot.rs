@@ -11,7 +11,7 @@ use super::pipe;
 use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
 use super::summary::{NewReplica, StateSummary};
 use crate::group::Restore;
-use crate::raft::state::last_applied::LastApplied;
+use crate::raft::LastApplied;
 use crate::recovery::served::BACKUP_JOB;
 use crate::storage;
 use crate::storage::{

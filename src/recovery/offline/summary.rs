@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use crate::group::View;
-use crate::raft::state::last_applied::LastApplied;
-use crate::raft::types::Member;
+use crate::raft::{LastApplied, Member};
 
 /// A summary of the state in a snapshot file or data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,11 +11,10 @@ use futures_util::StreamExt as _;
 
 use crate::api::cluster::{Failover, FailoverCause};
 use crate::members::transfer::Cause;
-use crate::raft::error::Error;
+use crate::raft::Error;
 use crate::replica::Replica;
 use crate::replica::running::Running;
-use crate::runtime::blocking;
-use crate::runtime::task::spawn;
+use crate::runtime::{blocking, spawn};
 use crate::storage;
 use crate::storage::DataDir;
 

@@ -4,16 +4,15 @@ use std::collections::BTreeSet;
 
 use tokio::time::Instant;
 
-use crate::fencing::reason::Problem;
-use crate::members::error::MembershipError;
+use crate::fencing::Problem;
+use crate::members::MembershipError;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::peers::timings::{JOIN_INTERVAL, JOIN_TIMEOUT, PROBE_INTERVAL};
-use crate::peers::transport::{Lane, Peer};
-use crate::raft::types::{Member, Membership};
+use crate::peers::{JOIN_INTERVAL, JOIN_TIMEOUT, Lane, PROBE_INTERVAL, Peer};
+use crate::raft::{Member, Membership};
 use crate::replica::Replica;
 use crate::replica::running::Running;
-use crate::runtime::log_throttle::LogThrottle;
+use crate::runtime::LogThrottle;
 
 /// Keeps this replica in the membership at its current address for as long as Raft runs. A former
 /// member that is missing from the membership was removed, and does not ask to join.

@@ -6,24 +6,18 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::starting::Starting;
-use crate::fencing::address_hints;
-use crate::fencing::info::PeerInfo;
-use crate::fencing::prober::{Probe, Prober, RaftPeers};
-use crate::fencing::round::ProbeRound;
+use crate::fencing::{PeerInfo, Probe, ProbeRound, Prober, RaftPeers, address_hints};
 use crate::pb::v1;
-use crate::peers::resolver::KnownAddresses;
-use crate::peers::timings::{
-    DISCOVERY_INTERVAL, FULL_PROBE_EVERY, PROBE_INTERVAL, URGENT_PROBE_INTERVAL,
+use crate::peers::{
+    DISCOVERY_INTERVAL, FULL_PROBE_EVERY, KnownAddresses, PROBE_INTERVAL, URGENT_PROBE_INTERVAL,
 };
-use crate::raft::error::{Error, raft_error};
 use crate::raft::log::sample::Sample;
 use crate::raft::state::history::History;
-use crate::recovery::recovered::{Recovered, unreadable_entry};
+use crate::raft::{Error, raft_error};
+use crate::recovery::{Recovered, unreadable_entry};
 use crate::replica::Replica;
 use crate::replica::running::Running;
-use crate::runtime::blocking;
-use crate::runtime::log_throttle::LogThrottle;
-use crate::runtime::task::spawn;
+use crate::runtime::{LogThrottle, blocking, spawn};
 use crate::storage;
 use crate::storage::{Lineage, PeerDurableIndexes, RaftLog};
 

@@ -1,6 +1,6 @@
 //! The options for starting a replica.
 
-use crate::fencing::state::ClusterOptions;
+use crate::fencing::ClusterOptions;
 use crate::recovery::data_dir;
 use crate::replica::running;
 

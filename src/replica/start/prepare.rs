@@ -9,16 +9,14 @@ use super::monitor::Monitor;
 use super::options::Options;
 use super::starting::{FirstAction, Starting, blocking};
 use super::supervisor::Supervisor;
-use crate::fencing::state::{ClusterOptions, Disk, NodeState, Phase};
-use crate::raft::error::{Error, Unavailable, raft_error};
-use crate::raft::types::Member;
-use crate::recovery::data_dir;
-use crate::recovery::member_state::PersistedMemberState;
+use crate::fencing::{ClusterOptions, Disk, NodeState, Phase};
+use crate::raft::{Error, Member, Unavailable, raft_error};
+use crate::recovery::{PersistedMemberState, data_dir};
 use crate::replica::Replica;
 use crate::replica::read::Consistency;
 use crate::runtime::random::random;
 use crate::storage::{NO_CLUSTER, PeerDurableIndexes};
-use crate::write::format::new_cluster_id;
+use crate::write::new_cluster_id;
 
 /// How often a slow start logs its progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);

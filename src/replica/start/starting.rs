@@ -7,19 +7,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::failure;
-use crate::fencing::reason::Reason;
-use crate::fencing::state::{Disk, Phase, Watchdog};
-use crate::members::target::members_with_target;
-use crate::peers::timings::CALL_WAIT;
-use crate::peers::transport::Route;
-use crate::raft::error::{Error, raft_error};
-use crate::raft::types::Member;
-use crate::recovery::data_dir;
-use crate::recovery::member_state::PersistedMemberState;
-use crate::recovery::recovered::Recovered;
+use crate::fencing::{Disk, Phase, Reason, Watchdog};
+use crate::members::members_with_target;
+use crate::peers::{CALL_WAIT, Route};
+use crate::raft::{Error, Member, raft_error};
+use crate::recovery::{PersistedMemberState, Recovered, data_dir};
 use crate::replica::Replica;
 use crate::replica::running::{self, Running};
-use crate::runtime::blocking::{in_place, spawn_blocking};
+use crate::runtime::{in_place, spawn_blocking};
 use crate::storage::{DataDir, Identity, NO_CLUSTER, NodeMetadata};
 
 /// The phase of a replica whose start has failed for lack of disk space.

@@ -8,29 +8,21 @@ use tokio_util::task::AbortOnDropHandle;
 use super::join;
 use super::monitor::Monitor;
 use super::starting::{DISK_FULL, FirstAction, Starting, close};
-use crate::fencing::local::RecoveryRequest;
-use crate::fencing::reason::{Reason, Reset};
-use crate::fencing::round::ProbeRound;
-use crate::fencing::rules::{
-    Action, check_recovery, decide, has_newer_candidate, restarted_member,
+use crate::fencing::{
+    Action, Disk, Phase, ProbeRound, Reason, RecoveryRequest, Reset, check_recovery, decide,
+    has_newer_candidate, restarted_member,
 };
-use crate::fencing::state::{Disk, Phase};
-use crate::members::error::MembershipError;
+use crate::members::MembershipError;
 use crate::pb::v1;
-use crate::peers::incarnations;
-use crate::peers::timings::CALL_WAIT;
-use crate::peers::transport::{Call, Lane, Route};
-use crate::raft::error::{Error, raft_error};
+use crate::peers::{CALL_WAIT, Call, Lane, Route, incarnations};
 use crate::raft::log::sample::Sample;
-use crate::raft::types::{NodeId, convert};
-use crate::recovery::data_dir;
+use crate::raft::{Error, NodeId, convert, raft_error};
 use crate::recovery::offline::{self, OfflineReplica};
-use crate::recovery::recovered::{Recovered, unreadable_entry};
-use crate::runtime::blocking;
+use crate::recovery::{Recovered, data_dir, unreadable_entry};
 use crate::runtime::random::random;
-use crate::runtime::task::spawn;
+use crate::runtime::{blocking, spawn};
 use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
-use crate::write::format::new_cluster_id;
+use crate::write::new_cluster_id;
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
 pub(super) struct Supervisor {

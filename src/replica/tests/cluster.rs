@@ -8,13 +8,13 @@ use tokio::time::Instant;
 
 use super::net::Net;
 use super::{TIMING, id, push, run_options, soon};
-use crate::fencing::state::ClusterOptions;
+use crate::fencing::ClusterOptions;
 use crate::group::Outcome;
 use crate::group::change::Mutation;
-use crate::health::members::Role;
+use crate::health::Role;
 use crate::limits::Limits;
 use crate::pb::v1::change_members_request::Change;
-use crate::peers::timings::Timing;
+use crate::peers::Timing;
 use crate::quorum::slots::Policy as VoterPolicy;
 use crate::recovery::data_dir;
 use crate::replica::read::{Consistency, ReadResult};

@@ -15,8 +15,8 @@ use super::cluster::{WAIT_TIMEOUT, eventually};
 use super::{id, push, soon, start};
 use crate::group::change::Mutation;
 use crate::raft::log::backpressure;
-use crate::raft::log::store::LogStore;
-use crate::raft::types::{Entry, LeaderId, LogId};
+use crate::raft::types::Entry;
+use crate::raft::{LeaderId, LogId, LogStore};
 use crate::storage::{DataDir, Identity, ManualHooks, ManualWriter, Options, RaftLog, Record};
 
 /// Opens a log that writes only when the test drives the returned writer.

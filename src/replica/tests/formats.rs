@@ -7,10 +7,10 @@ use std::time::Duration;
 use super::cluster::{Cluster, THREE, address, eventually};
 use super::soon;
 use crate::group::BatchFormat;
-use crate::peers::transport::CallError;
+use crate::peers::CallError;
 use crate::replica::clients::MemberChange;
 use crate::time::clock::UnixNanos;
-use crate::write::upgrade::UpgradePhase;
+use crate::write::UpgradePhase;
 
 const PREVIOUS: BatchFormat = BatchFormat::OLDEST_WRITTEN;
 const NEWEST: BatchFormat = BatchFormat::NEWEST;

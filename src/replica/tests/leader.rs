@@ -8,7 +8,7 @@ use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon};
 use crate::group::change::Mutation;
 use crate::quorum::Fault;
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::replica::Replica;
 use crate::replica::clients::MemberChange;
 use crate::replica::read::Consistency;

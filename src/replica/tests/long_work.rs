@@ -11,9 +11,8 @@ use super::{id, push, read_latest, shut_down, soon, start};
 use crate::group::change::{Batch, Change, Mutation};
 use crate::group::tests::put;
 use crate::group::{BatchHeader, GroupStore, StateLimits};
-use crate::raft::state::last_applied::LastApplied;
-use crate::raft::state::machine::Machine;
-use crate::raft::types::{Command, Entry, LeaderId, LogId};
+use crate::raft::types::Entry;
+use crate::raft::{Command, LastApplied, LeaderId, LogId, Machine};
 use crate::telemetry::Metrics;
 use crate::time::clock::UnixNanos;
 

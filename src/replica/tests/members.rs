@@ -7,14 +7,14 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, address, eventually};
 use super::{id, push, soon};
 use crate::group::change::Mutation;
-use crate::health::members::{MemberStatus, Role};
+use crate::health::{MemberStatus, Role};
 use crate::limits::MEMBERS_MAX;
+use crate::members::MembershipError;
 use crate::members::autopilot::STABLE_FOR;
-use crate::members::error::MembershipError;
 use crate::members::lag::{LAG_MAX, lag_reason};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::peers::timings::Timing;
+use crate::peers::Timing;
 use crate::replica::clients::MemberChange;
 use crate::replica::read::Consistency;
 

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use crate::group::BatchFormat;
 use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1;
-use crate::peers::transport::{
+use crate::peers::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };
 use crate::replica::service::Service;

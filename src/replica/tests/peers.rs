@@ -8,8 +8,7 @@ use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually, purged_b
 use super::net::Net;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
-use crate::peers::connections::PeerPool;
-use crate::peers::transport::{CallError, Lane, Route};
+use crate::peers::{CallError, Lane, PeerPool, Route};
 
 const NAME: &str = "gate:1";
 

@@ -6,8 +6,8 @@ use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon, start};
 use crate::group::Outcome;
 use crate::group::change::Mutation;
-use crate::health::members::Role;
-use crate::raft::error::Unavailable;
+use crate::health::Role;
+use crate::raft::Unavailable;
 use crate::replica::read::ReadResult;
 
 #[tokio::test(flavor = "multi_thread")]

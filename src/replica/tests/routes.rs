@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, stream};
 
 use super::cluster::{Cluster, THREE, address};
 use crate::pb::v1;
-use crate::peers::transport::{Call, CallError, Lane, Peer, Route};
+use crate::peers::{Call, CallError, Lane, Peer, Route};
 
 /// Higher than any term that these tests reach.
 const TERM: u64 = 1_000;

@@ -6,10 +6,8 @@ use super::cluster::{Cluster, THREE, address, eventually};
 use super::{id, push, soon};
 use crate::group::GroupStore;
 use crate::group::change::Mutation;
-use crate::peers::timings::Timing;
-use crate::peers::transport::Lane;
-use crate::raft::error::Unavailable;
-use crate::raft::state::last_applied::LastApplied;
+use crate::peers::{Lane, Timing};
+use crate::raft::{LastApplied, Unavailable};
 use crate::replica::read::Consistency;
 
 /// The leader has a quorum, but cannot know the commit index until it commits an entry of its term.

@@ -8,9 +8,8 @@ use super::cluster::{Cluster, Node, THREE, address, eventually};
 use super::{id, push, read_latest, shut_down, soon, start};
 use crate::group::Outcome;
 use crate::group::change::Mutation;
-use crate::recovery::data_dir;
 use crate::recovery::offline::StoredGroups;
-use crate::recovery::recovered::Recovered;
+use crate::recovery::{Recovered, data_dir};
 use crate::storage::DataDir;
 use crate::storage::testing::copy_dir;
 

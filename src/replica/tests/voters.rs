@@ -8,12 +8,10 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, address, eventually};
 use super::soon;
 use crate::limits::MEMBERS_MAX;
-use crate::members::changes::MembershipRequest;
-use crate::members::error::MembershipError;
-use crate::members::target::{effective_target, members_with_target};
+use crate::members::{MembershipError, MembershipRequest, effective_target, members_with_target};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::peers::transport::Route;
+use crate::peers::Route;
 use crate::replica::clients::MemberChange;
 use crate::replica::service::Service;
 

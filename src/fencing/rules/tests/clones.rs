@@ -3,8 +3,8 @@
 use super::*;
 use crate::fencing::reason::Reason;
 use crate::pb::v1;
+use crate::raft::convert;
 use crate::raft::log::sample::Sample;
-use crate::raft::types::convert;
 
 /// Values of `unserved_since`: the clone has not, or has, served since it was copied.
 const UNSERVED: Option<u64> = Some(50);

@@ -17,9 +17,9 @@ use crate::fencing::info::{Contact, Mismatch, PeerInfo};
 use crate::fencing::processes::ProcessTable;
 use crate::fencing::round::{Cause, ProbeRound, SilentAddress};
 use crate::fencing::state::{ClusterOptions, Disk, NodeState, Phase, Watchdog};
-use crate::peers::transport::CallError;
-use crate::raft::types::{LeaderId, Member, Membership};
-use crate::recovery::member_state::PersistedMemberState;
+use crate::peers::CallError;
+use crate::raft::{LeaderId, Member, Membership};
+use crate::recovery::PersistedMemberState;
 use crate::storage::{Identity, Lineage, NO_CLUSTER, NodeMetadata};
 
 /// The cluster id of nodes 1, 2 and 3.

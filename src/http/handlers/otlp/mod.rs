@@ -27,7 +27,7 @@ use crate::http::spans;
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::otlp::{Encoding, Resource};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::audit::{self, AuditOutcome, LineHandle};
 use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::trace::Span;

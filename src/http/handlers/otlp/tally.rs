@@ -7,11 +7,11 @@ use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::state::LogPosition;
 use crate::limits::{FAILURE_REASON_BYTES_MAX, REFUSAL_BYTES_LOGGED};
 use crate::otlp::{Resource, reports_lost_total};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::telemetry::client_log::Peer;
 use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::redact;
-use crate::write::attempt::Applied;
+use crate::write::Applied;
 
 /// Longer job names are truncated in a reason.
 const JOB_BYTES_SHOWN: usize = 64;

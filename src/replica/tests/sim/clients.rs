@@ -14,7 +14,7 @@ use super::totals::Increment;
 use super::world::{NODES, World};
 use crate::group::change::{Change, Mutation};
 use crate::group::{GroupingKey, Outcome, RequestId, Schedule, Selection, Selector, View};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::replica::Replica;
 use crate::replica::read::Consistency;
 use crate::replica::tests::{id, push};

@@ -10,7 +10,7 @@ use crate::group::{
     AddLimits, AddMode, AddOptions, Group, GroupingKey, Outcome, PushRules, RequestId,
 };
 use crate::pb::client::{Counter, LabelPair, Metric, MetricFamily, MetricType};
-use crate::raft::error::Unavailable;
+use crate::raft::Unavailable;
 use crate::replica::tests::id;
 
 const FAMILY: &str = "increments_total";

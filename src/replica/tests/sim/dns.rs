@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::peers::resolver::{Done, Resolver};
+use crate::peers::Resolver;
+use crate::peers::resolver::Done;
 
 const LOOKUP_TIME: Duration = Duration::from_millis(2);
 /// How often a hung lookup checks whether DNS works again.

@@ -9,8 +9,7 @@ use parking_lot::Mutex;
 
 use super::promises::Promise;
 use super::world::World;
-use crate::raft::Status;
-use crate::raft::types::convert;
+use crate::raft::{Status, convert};
 use crate::replica::running::Running;
 
 /// The polling interval, which is shorter than the average message latency.

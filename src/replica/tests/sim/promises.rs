@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use crate::pb::v1;
-use crate::raft::types::convert;
+use crate::raft::convert;
 
 /// A vote as (term, node id), which is also its sort order.
 pub(super) type Promise = (u64, u64);

@@ -11,8 +11,7 @@ use tokio::time::Instant;
 
 use super::disk::Process;
 use crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT;
-use crate::peers::resolver::Resolver;
-use crate::peers::transport::CallError;
+use crate::peers::{CallError, Resolver};
 
 const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(200);
 

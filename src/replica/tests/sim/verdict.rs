@@ -13,7 +13,7 @@ use super::totals::series_and_value;
 use super::writers::{Writers, push_of};
 use crate::group::change::{Batch, Change, Mutation};
 use crate::group::{GroupStore, Outcome, RequestId, Schedule};
-use crate::raft::types::convert;
+use crate::raft::convert;
 use crate::time::clock::UnixNanos;
 
 /// The minimum distance of a failure time from the preceding success time.

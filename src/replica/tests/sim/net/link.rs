@@ -11,9 +11,9 @@ use prost::Message;
 use super::SimNet;
 use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1;
-use crate::peers::resolver::Resolver;
-use crate::peers::transport::{
-    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
+use crate::peers::{
+    Call, CallError, Lane, Peer, RequestStream, Resolver, ResponseFuture, ResponseStream, Route,
+    Transport,
 };
 use crate::replica::service::Service;
 use crate::replica::tests::sim::disk::Process;

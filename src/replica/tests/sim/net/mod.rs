@@ -15,7 +15,7 @@ use super::disk::Process;
 use super::dns::to_socket;
 use super::promises::Promises;
 use super::random::Random;
-use crate::peers::transport::CallError;
+use crate::peers::CallError;
 use crate::replica::service::Service;
 
 /// How often a held message checks whether its link has reopened.

@@ -21,7 +21,7 @@ use super::{
     FORMING, POLL_INTERVAL, RunStats, assert_repeats, heal_and_check, is_healthy, monitor,
     simulated, try_seeds, until,
 };
-use crate::peers::timings::Timing;
+use crate::peers::Timing;
 use crate::replica::clients::MemberChange;
 use crate::storage::power::CrashKind;
 
