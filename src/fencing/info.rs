@@ -10,7 +10,7 @@ use crate::peers::{CallError, LEADER_WITHIN, check_version};
 use crate::raft::log::sample::Sample;
 use crate::raft::state::history::History;
 use crate::raft::{Member, Membership, convert, entry_id, is_majority, stable_hash};
-use crate::storage::{Lineage, NO_CLUSTER, ReplicaRef, entries_conflict};
+use crate::storage::{EntryId, Lineage, NO_CLUSTER, ReplicaRef, entries_conflict};
 
 /// How this replica came into contact with a peer, from the weakest to the strongest evidence.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,10 +76,8 @@ pub(crate) struct PeerInfo {
     /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(crate) quorum_age: Duration,
     pub(crate) last_index: u64,
-    /// The term of its last log entry; `None` without a log.
-    pub(crate) last_term: Option<u64>,
-    /// The leader that wrote that entry. One term can have several.
-    pub(crate) last_leader: Option<u64>,
+    /// The id of its last entry, which orders logs as an election does; `None` without a log.
+    pub(crate) last_entry: Option<EntryId>,
     /// A sample of the newest entry with changes that it knows to be committed.
     pub(crate) committed: Option<Sample>,
     /// The incarnation of its running Raft; 0 if Raft is not running.
@@ -143,8 +141,10 @@ impl PeerInfo {
             leader: Some(pb.leader_id).filter(|id| *id != 0),
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
             last_index: pb.last_log_index,
-            last_term: pb.last_log_term,
-            last_leader: pb.last_log_leader,
+            last_entry: pb
+                .last_log_term
+                .zip(pb.last_log_leader)
+                .map(|(term, leader)| [term, leader, pb.last_log_index]),
             committed: sample_from_pb(pb.committed.as_ref(), pb.committed_crc),
             incarnation: pb.incarnation,
             last_incarnation: pb.lives,
@@ -227,15 +227,10 @@ impl PeerInfo {
         members.map(|(node, it)| (*node, it.address.as_str())).filter(|it| !it.1.is_empty())
     }
 
-    /// The id of its last entry, which orders logs as an election does.
-    pub(crate) fn last_entry(&self) -> Option<[u64; 3]> {
-        Some([self.last_term?, self.last_leader?, self.last_index])
-    }
-
     /// Whether this fenced disk ends with an entry that conflicts with what the trusted `other` has
     /// committed. Old copies that have elected a leader have such logs, which only look newer.
     pub(crate) fn is_overruled_by(&self, other: &PeerInfo) -> bool {
-        let entries = self.last_entry().zip(other.committed.map(|it| entry_id(it.id)));
+        let entries = self.last_entry.zip(other.committed.map(|it| entry_id(it.id)));
         self.is_fenced
             && !other.is_fenced
             && self.cluster == other.cluster

@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::info::Mismatch;
 use super::reason::{
-    BootstrapBlocker, Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
+    BootstrapBlocker, Distrust, Reason, RecoveryCandidate, RejoinBlocker, Unconfirmed,
 };
 use super::round::{Cause, SilentAddress};
 use super::state::{Disk, NodeState, Phase};
@@ -284,47 +284,6 @@ fn bootstrap(why: &BootstrapBlocker, expect: usize) -> String {
              data directory away"
         ),
         BootstrapBlocker::Founder(peer) => format!("waiting for {peer} to form the cluster"),
-    }
-}
-
-impl fmt::Display for Distrust {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Distrust::Corrupt(text) | Distrust::Stored(text) => f.write_str(text),
-            Distrust::Outdated { last_index, known_index, peer } => write!(
-                f,
-                "the log ends at entry {last_index}, but {peer} knows that entry {known_index} was \
-                 durable here: this disk is an old copy"
-            ),
-            Distrust::Superseded(peer) => {
-                write!(f, "{peer} has seen a later process on a copy of this disk")
-            }
-            Distrust::Contradicted(peer) => write!(
-                f,
-                "{peer} and a quorum have entries that conflict with those committed here: a replica on \
-                 an old copy of a disk was the leader at some point"
-            ),
-            Distrust::Outvoted(peer) => write!(
-                f,
-                "{peer} and a quorum have a different state from this replica's at the same log index"
-            ),
-        }
-    }
-}
-
-impl fmt::Display for Reset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Reset::Untrusted { why, .. } => write!(f, "its disk cannot be trusted: {why}"),
-            Reset::Removed(peer) => write!(f, "it was removed from its cluster, as {peer} reports"),
-            Reset::Recovered { by, .. } => write!(f, "{by} has recovered its cluster"),
-            Reset::KnownNodeId => {
-                f.write_str("its node id may already be in use, and it holds no log")
-            }
-            Reset::Unused => {
-                f.write_str("its own cluster is empty, and it is configured for an existing one")
-            }
-        }
     }
 }
 

@@ -57,19 +57,27 @@ pub(crate) enum Reason {
 }
 
 /// Why a disk must not be used again.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Distrust {
-    /// The disk cannot be read. Holds the error.
+    /// The disk cannot be read.
+    #[error("{0}")]
     Corrupt(String),
-    /// The log ends before an entry that a peer knows to have been durable here.
+    #[error(
+        "the log ends at entry {last_index}, but {peer} knows that entry {known_index} was \
+         durable here: this disk is an old copy"
+    )]
     Outdated { last_index: u64, known_index: u64, peer: String },
-    /// The named peer has seen a later process on a copy of this disk.
+    #[error("{0} has seen a later process on a copy of this disk")]
     Superseded(String),
-    /// The named peer and a quorum have conflicting committed entries.
+    #[error(
+        "{0} and a quorum have entries that conflict with those committed here: a replica on \
+         an old copy of a disk was the leader at some point"
+    )]
     Contradicted(String),
-    /// The named peer and a quorum have a different state at the same log index.
+    #[error("{0} and a quorum have a different state from this replica's at the same log index")]
     Outvoted(String),
     /// The persisted text of an earlier finding.
+    #[error("{0}")]
     Stored(String),
 }
 
@@ -138,18 +146,19 @@ pub(crate) enum BootstrapBlocker {
     Founder(String),
 }
 
-/// Why a replica moves its data to a set-aside directory and takes a new node id.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Why a replica moves its data to a set-aside directory and takes a new node id. `is_redundant`: whether
+/// the cluster is known to have every acknowledged push on the disk.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Reset {
-    /// `is_redundant`: whether the cluster is known to have every acknowledged push on the disk.
+    #[error("its disk cannot be trusted: {why}")]
     Untrusted { why: Distrust, is_redundant: bool },
-    /// The named peer reports that this replica was removed.
+    #[error("it was removed from its cluster, as {0} reports")]
     Removed(String),
-    /// See [`Reason::Recovered`].
+    #[error("{by} has recovered its cluster")]
     Recovered { by: String, is_redundant: bool },
-    /// The replica holds no log, but peers may know its node id.
+    #[error("its node id may already be in use, and it holds no log")]
     KnownNodeId,
-    /// The replica formed a cluster that never served, next to the one that it is configured for.
+    #[error("its own cluster is empty, and it is configured for an existing one")]
     Unused,
 }
 

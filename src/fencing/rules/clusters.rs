@@ -30,7 +30,7 @@ pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
 /// recovered log is as new, this disk is an old copy, and the recovery has compared all disks.
 fn join_successor(input: &Input<'_>) -> Option<Action> {
     let me = input.me;
-    let covers = |peer: &PeerInfo| peer.lineage.covers(me.cluster, me.last_entry());
+    let covers = |peer: &PeerInfo| peer.lineage.covers(me.cluster, me.last_entry);
     let may_join = |peer: &&PeerInfo| {
         let signs = [covers(peer), input.state.metadata.is_old_copy, peer.lineage.is_compared];
         signs.into_iter().filter(|it| *it).count() >= 2

@@ -177,11 +177,10 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
 /// different times, an older one could win the election and discard acknowledged pushes.
 pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
     let is_voter = |peer: &&PeerInfo| peer.membership.voter_ids().any(|id| id == peer.node);
-    let last =
-        |it: &PeerInfo| (it.last_term, it.last_leader.or(round.me.last_leader), it.last_index);
+
     let mut voters = round.responding_members().filter(is_voter);
     !voters.clone().any(PeerInfo::has_live_leader)
-        && voters.any(|peer| !peer.is_fenced && last(peer) > last(&round.me))
+        && voters.any(|peer| !peer.is_fenced && peer.last_entry > round.me.last_entry)
 }
 
 /// A member with a leader, if all members have restarted since they last met this replica. Their disks may
@@ -222,13 +221,10 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
     // The leader comes first, as in an election: a deposed leader's log may be longer and still lack
     // acknowledged pushes. The name breaks a tie, so that all replicas choose the same disk.
-    let has_terms = disks.clone().all(|peer| peer.last_term.is_some());
-    let has_leaders = disks.clone().all(|peer| peer.last_leader.is_some());
+
     let eligible = disks.clone().filter(|it| !disks.clone().any(|other| it.is_overruled_by(other)));
-    let best = eligible.max_by_key(|&it| {
-        let leader = (it.last_term.filter(|_| has_terms), it.last_leader.filter(|_| has_leaders));
-        (leader, it.last_index, !it.is_fenced, Reverse(&it.member.name))
-    })?;
+    let best =
+        eligible.max_by_key(|&it| (it.last_entry, !it.is_fenced, Reverse(&it.member.name)))?;
     let is_unknown = |id: &u64| !has_new_disk(*id) && disks.clone().all(|disk| disk.node != *id);
     let unknown =
         membership.voter_ids().filter(is_unknown).filter_map(|id| membership.get_node(&id));

@@ -88,8 +88,6 @@ fn fence_as_clone(input: &Input<'_>, source: &PeerInfo) -> Action {
 /// incarnation wins, then the longer log.
 fn has_precedence(other: &PeerInfo, me: &PeerInfo) -> bool {
     match (other.is_running(), me.is_running()) {
-        // The oldest version cannot yield.
-        (true, true) if other.process == 0 => true,
         (true, true) => other.incarnation > me.incarnation,
         (false, false) => {
             let rank = |peer: &PeerInfo| (peer.last_incarnation, peer.last_index, peer.process);

@@ -77,7 +77,7 @@ fn check_peers(round: &ProbeRound) -> Result<(), MembershipError> {
     };
     let will_join = |peer: &PeerInfo| {
         peer.is_overruled_by(me)
-            || peer.is_fenced && me.lineage.covers(peer.cluster, peer.last_entry())
+            || peer.is_fenced && me.lineage.covers(peer.cluster, peer.last_entry)
     };
     let others = round.peers.values().filter(conflicts).filter(|peer| !will_join(peer));
     match others.chain(&round.duplicates).chain(&round.clones).next() {

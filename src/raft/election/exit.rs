@@ -65,7 +65,7 @@ impl ExitDetector {
         ExitDetector { raft, streams: watch::Sender::default() }
     }
 
-    /// Records a stream from a leader. `None`: the leader is outdated, or its version has no process id.
+    /// Records a stream from a leader. `None`: the leader is outdated.
     pub(crate) fn on_stream(&self, vote: Vote, process: u64) -> Option<StreamGuard> {
         let leader = (vote, process);
         let mut is_counted = false;
@@ -73,7 +73,7 @@ impl ExitDetector {
             if streams.leader.is_none_or(|(known, _)| known < vote) {
                 (streams.leader, streams.open) = (Some(leader), 0);
             }
-            is_counted = streams.leader == Some(leader) && process != 0;
+            is_counted = streams.leader == Some(leader);
             streams.open += usize::from(is_counted);
             false
         });
@@ -84,7 +84,7 @@ impl ExitDetector {
     pub(super) fn disconnected(&self, leader: Vote) -> Option<u64> {
         let streams = *self.streams.borrow();
         let (vote, process) = streams.leader?;
-        (vote == leader && process != 0 && streams.open == 0).then_some(process)
+        (vote == leader && streams.open == 0).then_some(process)
     }
 
     /// Whether a new connection shows that `leader` has exited.
