@@ -16,6 +16,7 @@ use super::connection::arrival::Arrival;
 use super::exchange::Exchange;
 use super::handlers::unmatched::unmatched;
 use super::options::Options;
+use super::page::RenderPage;
 use super::request::body::{BodyReader, BodyResources};
 use super::request::otlp;
 use super::response::reply::{self, Reply};
@@ -45,6 +46,7 @@ impl App {
     /// The audit log must be open by now. `quit` is cancelled when a client asks the process to stop.
     pub(crate) fn new(
         options: Options,
+        render_page: RenderPage,
         replica: Replica,
         metrics: Metrics,
         quit: CancellationToken,
@@ -56,7 +58,7 @@ impl App {
         }
         let table = routes::table(&options.settings);
         let paths = routing::paths(&options.settings.route_prefix, &table);
-        let state = Arc::new(AppState::new(options, paths, replica, metrics, quit));
+        let state = Arc::new(AppState::new(options, render_page, paths, replica, metrics, quit));
         let unmatched = layers::wrap(&state, &routing::erase(unmatched), RouteSpec::UNMATCHED);
         App(Arc::new(Inner {
             router: routing::router(

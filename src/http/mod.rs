@@ -20,6 +20,7 @@ mod internal;
 mod jobs;
 mod layers;
 pub(crate) mod options;
+pub(crate) mod page;
 pub(crate) mod request;
 pub(crate) mod response;
 mod routes;

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::handlers::page::RenderPage;
 use super::jobs::limits::JobLimitRules;
 use super::request::adding::AddRules;
 use super::request::otlp::OtlpRules;
@@ -21,7 +20,7 @@ use crate::time::clock::UnixNanos;
 #[derive(Debug, Clone)]
 pub(crate) struct Options {
     pub(crate) settings: Arc<Settings>,
-    pub(crate) render_page: RenderPage,
+
     /// Access control, if `--web.config.file` or `--auth.config.file` is set.
     pub(crate) guard: Option<Arc<AccessGuard>>,
     /// `--web.cors.origin`, if it is set.

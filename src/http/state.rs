@@ -16,6 +16,7 @@ use super::capacity::outlet::Outlet;
 use super::capacity::parsers::ParserPool;
 use super::exchange::Exchange;
 use super::options::Options;
+use super::page::RenderPage;
 use super::request::consistency::{self, read_timeout};
 use super::request::path::base64_job;
 use super::request::writer;
@@ -47,6 +48,7 @@ pub(super) const HEAVY_SERIES: u64 = 500;
 /// The state that all requests share.
 pub(super) struct AppState {
     pub(super) options: Options,
+    pub(super) render_page: RenderPage,
     pub(super) paths: Paths,
     pub(super) replica: Replica,
     pub(super) metrics: Metrics,
@@ -167,6 +169,7 @@ impl AppState {
 
     pub(super) fn new(
         options: Options,
+        render_page: RenderPage,
         paths: Paths,
         replica: Replica,
         metrics: Metrics,
@@ -180,6 +183,7 @@ impl AppState {
             response_budget: MemoryBudget::for_responses(&options.settings.limits),
             parsers: ParserPool::new(parsers),
             options,
+            render_page,
             paths,
             replica,
             metrics,

@@ -256,7 +256,8 @@ impl Server {
         let Server { listeners, replica, peers, http: options, metrics, drain, memory, tasks } =
             self;
         let stop = CancellationToken::new();
-        let app = http::App::new(options, replica.clone(), metrics, quit.clone());
+        let app =
+            http::App::new(options, crate::ui::render, replica.clone(), metrics, quit.clone());
 
         let _monitor = AbortOnDropHandle::new(tokio::spawn(memory.run(app.cache_dropper())));
         let mut serving = JoinSet::new();
@@ -447,7 +448,6 @@ fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Opt
     let auth_file = settings.auth_config_file.clone();
     let origins = settings.cors_origin.as_deref().map(auth::Origins::new);
     Ok(http::Options {
-        render_page: crate::ui::render,
         guard: auth::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
         origins: origins.transpose().map_err(Error::Access)?,
         add: http::AddRules::new(settings),

@@ -2,8 +2,8 @@
 
 use super::content::Content;
 use super::display::RelativeTime;
-use crate::http::handlers::page::PageContext;
 use crate::http::options::Options;
+use crate::http::page::PageContext;
 use crate::http::response::error::ApiResult;
 
 #[derive(askama::Template)]

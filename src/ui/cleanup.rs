@@ -5,7 +5,7 @@ use super::display::{count, count_with_noun, link};
 use super::group::GroupSummary;
 use super::page_budget::PageBudget;
 use crate::group::Group;
-use crate::http::handlers::page::PageContext;
+use crate::http::page::PageContext;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::selection::{
     GroupQuery, KEEP_SCHEDULED, OLDER_THAN, PUSHED_BEFORE, is_scheduled,

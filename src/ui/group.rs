@@ -6,8 +6,8 @@ use super::display::{Labels, RelativeTime, count, job_first, link, size, visible
 use super::family::FamilyTable;
 use super::page_budget::{PageBudget, shortened};
 use crate::group::{Deadlines, Group, GroupingKey};
-use crate::http::handlers::page::PageContext;
 use crate::http::handlers::problems;
+use crate::http::page::PageContext;
 use crate::http::response::error::ApiResult;
 use crate::time::clock::UnixNanos;
 

@@ -7,8 +7,8 @@ use super::listing::Listing;
 use super::page_budget::PageBudget;
 use super::search::Search;
 use crate::group::Group;
-use crate::http::handlers::page::PageContext;
 use crate::http::handlers::problems::{is_failing, last_failure};
+use crate::http::page::PageContext;
 use crate::http::response::error::ApiResult;
 
 type Rank = fn(&Group) -> i128;

@@ -8,9 +8,9 @@ use super::listing::Listing;
 use super::page_budget::{PageBudget, shortened};
 use super::search::Search;
 use crate::group::JobUsage;
-use crate::http::handlers::page::PageContext;
 use crate::http::handlers::problems;
 use crate::http::handlers::usage::{JOB_ORDERS, aggregated_groups_by_job};
+use crate::http::page::PageContext;
 use crate::http::response::error::ApiResult;
 
 #[derive(askama::Template)]

@@ -9,7 +9,7 @@ use cluster::ClusterPanel;
 use content::Content;
 use http::StatusCode;
 
-use crate::http::handlers::page::PageContext;
+use crate::http::page::PageContext;
 use crate::http::response::error::{ApiError, ApiResult};
 
 mod about;

@@ -20,7 +20,6 @@ fn options() -> Options {
         ..Settings::default()
     };
     Options {
-        render_page: render,
         guard: None,
         add: crate::http::AddRules::new(&settings),
         mixed_types: Options::mixed_types(&settings),
@@ -63,7 +62,7 @@ fn render_if(
     options: &Options,
 ) -> Result<Content, ApiError> {
     let (parameters, base) =
-        (Parameters::from_query(Some(query)), crate::http::handlers::page::base_url(options, None));
+        (Parameters::from_query(Some(query)), crate::http::page::base_url(options, None));
     let now = view.last_at();
     content(&PageContext {
         view,

@@ -8,7 +8,7 @@ pub(super) mod groups;
 pub(super) mod lifecycle;
 pub(super) mod members;
 pub(super) mod otlp;
-pub(crate) mod page;
+pub(super) mod page;
 mod parse_body;
 pub(crate) mod problems;
 pub(super) mod push;

@@ -2,43 +2,19 @@
 
 use axum::extract::State;
 use bytes::Bytes;
-use http::StatusCode;
 use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
 use super::groups::run_in_parser_slot;
-use crate::group::View;
 use crate::http::capacity::budget::Exhausted;
-use crate::http::options::Options;
+use crate::http::page::{PageContext, base_url};
 use crate::http::request::parameters::Parameters;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, HTML, Reply};
 use crate::http::state::{RequestContext, SharedState, offload, restrict};
 use crate::limits::PAGE_QUORUM_WAIT;
-use crate::replica::{ClusterStatus, Consistency};
-use crate::time::clock::{Clock, UnixNanos};
-
-/// Renders a page, and returns it with its status.
-pub(crate) type RenderPage = fn(&PageContext<'_>) -> ApiResult<(StatusCode, String)>;
-
-/// Everything that a page is rendered from.
-pub(crate) struct PageContext<'a> {
-    pub(crate) view: &'a View,
-    /// False if the client may read only some groups, and nothing about the whole gateway.
-    pub(crate) shows_all: bool,
-    pub(crate) options: &'a Options,
-    pub(crate) parameters: Parameters,
-    /// The gateway's base URL, for the example commands.
-    pub(crate) base: String,
-    /// The CSP nonce of the inline style and script.
-    pub(crate) nonce: String,
-    /// Whether a quorum confirmed that the state is current.
-    pub(crate) confirmed: bool,
-    pub(crate) status: ClusterStatus,
-    /// The cluster's agreed time, or the local time if `clock_error` is set.
-    pub(crate) now: UnixNanos,
-    pub(crate) clock_error: Option<ApiError>,
-}
+use crate::replica::Consistency;
+use crate::time::clock::Clock;
 
 /// Renders a page. Without a quorum, it shows this replica's local state with a warning.
 pub(in crate::http) async fn status_page(
@@ -60,13 +36,13 @@ pub(in crate::http) async fn status_page(
     let view = restrict(&ctx, view).await?;
     let shows_all = ctx.caller.may_read_all();
     let status = state.replica.status();
-    let options = state.options.clone();
+    let (options, render_page) = (state.options.clone(), state.render_page);
     let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = base_url(&options, host);
     let has_selector = parameters.text("match").is_some();
     let render = move || {
         let (view, options) = (&view, &options);
-        (options.render_page)(&PageContext {
+        render_page(&PageContext {
             view,
             shows_all,
             options,
@@ -105,12 +81,4 @@ fn policy(nonce: &str) -> String {
          connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; \
          require-trusted-types-for 'script'"
     )
-}
-
-/// The gateway's base URL with a trailing slash, safe to use inside single quotes in a shell.
-pub(crate) fn base_url(options: &Options, host: Option<&str>) -> String {
-    let host = host.unwrap_or("localhost:9091");
-    let from_request = || format!("{}://{host}{}", options.scheme(), options.settings.route_prefix);
-    let url = options.settings.external_url.clone().unwrap_or_else(from_request);
-    format!("{}/", url.trim_end_matches('/').replace('\'', "%27"))
 }
