@@ -42,21 +42,20 @@ pub(super) fn outage(sample: &Sample) -> Option<Finding> {
     let is_failing = is_silent || is_stuck || is_predicted && !pushes_succeed(sample);
     // A leader that has failed stops calling at about the time of its last response.
     let still_calls = sample.leader_unreachable_for > sample.silence + 2 * PROBE_INTERVAL;
-    let is_cut_off =
-        sample.leader().filter(|_| still_calls && !is_silent && !pushes_succeed(sample));
-    if !is_failing && is_cut_off.is_none() {
-        return None;
-    }
-    let voters = describe_voters(sample);
-    let check_logs = "if this persists, look for errors in the logs of all members";
-    Some(if is_failing && !can_commit(sample) {
-        let remedy = remedy(sample, "`quorumgate recover` continues without them");
-        Finding::new(NoQuorum, format!("no quorum: {voters}"), remedy)
-    } else if let Some(leader @ MemberStatus { name, address, .. }) = is_cut_off {
+    let is_cut_off = still_calls && !is_silent && !pushes_succeed(sample);
+    if let Some(leader @ MemberStatus { name, address, .. }) =
+        sample.leader().filter(|_| is_cut_off)
+    {
         let text = format!("the leader is unreachable at {address}: {}", leader.describe_problem());
         let remedy =
             format!("check the --cluster.advertise-address of {name}, and the network path to it");
-        Finding::new(LeaderUnreachable, text, remedy)
+        return Some(Finding::new(LeaderUnreachable, text, remedy));
+    }
+    let voters = is_failing.then(|| describe_voters(sample))?;
+    let check_logs = "if this persists, look for errors in the logs of all members";
+    Some(if !can_commit(sample) {
+        let remedy = remedy(sample, "`quorumgate recover` continues without them");
+        Finding::new(NoQuorum, format!("no quorum: {voters}"), remedy)
     } else if is_silent || sample.leader().is_none_or(|leader| !leader.reachable) {
         let links: String = broken_links(sample).iter().flat_map(|link| ["; ", link]).collect();
         let remedy = sample.recovery_hint.as_deref().unwrap_or(check_logs);

@@ -434,3 +434,11 @@ fn a_replica_that_is_behind_is_never_ready() {
         assert_eq!((is_behind, is_ready(&sample)), (is_late, !is_late));
     }
 }
+
+#[test]
+fn a_follower_that_can_call_no_member_stays_unready_while_its_pushes_fail() {
+    let own = Recent { waiting: DISK_TIMEOUT * 2, ..Recent::default() };
+    let sample = Sample { own, ..facts_of([down(1), member(2), down(3)]) };
+    check(&sample, "leader_unreachable", &["gate-1:9092"]);
+    assert!(!is_ready(&sample));
+}
