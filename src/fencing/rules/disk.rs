@@ -56,8 +56,16 @@ pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Act
     if persisted.was_member && membership.get_node(&me.node).is_none() {
         return Action::Wait(Reason::MembersChanged);
     }
-    unconfirmed(input, membership)
-        .map_or(Action::Resume, |it| Action::Wait(Reason::Unconfirmed(it)))
+    if let Some(unconfirmed) = unconfirmed(input, membership) {
+        return Action::Wait(Reason::Unconfirmed(unconfirmed));
+    }
+    // Only a member with a leader knows which entries have survived. Wait for one if the others can elect it.
+    let is_present = |id| input.round.responding_members().any(|it| it.node == id && !it.is_fenced);
+    let awaits_leader = restarted_member(input.round).is_some_and(|peer| !peer.has_live_leader())
+        && persisted.last_committed.is_none_or(|id| id.index < me.last_index)
+        && is_majority(membership, is_present)
+        && input.elapsed() < CALL_WAIT;
+    if awaits_leader { Action::Hold } else { Action::Resume }
 }
 
 /// Decides for an untrusted disk: rejoin empty once the cluster has a leader, or else stay fenced.
@@ -183,12 +191,15 @@ pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
         && voters.any(|peer| !peer.is_fenced && peer.last_entry > round.me.last_entry)
 }
 
-/// A member with a leader, if all members have restarted since they last met this replica. Their disks may
-/// be older copies that lack its last entries. Even acknowledged ones may not be marked as committed here.
+/// The member with the newest log, if a later leader wrote it, and all members have restarted since they
+/// last met this replica. Their disks may be older copies that lack its last entries. Even acknowledged
+/// ones may not be marked as committed here.
 pub(crate) fn restarted_member(round: &ProbeRound) -> Option<&PeerInfo> {
-    let mut members = round.responding_members();
+    let leader = |it: &PeerInfo| it.last_entry.map(|[term, node, _]| (term, node));
+    let members = round.responding_members();
     let have_restarted = members.clone().all(|peer| peer.known_incarnation == 0);
-    members.find(|peer| have_restarted && peer.has_live_leader())
+    let later = members.filter(|peer| have_restarted && leader(peer) > leader(&round.me));
+    later.max_by_key(|peer| (peer.has_live_leader(), peer.last_entry))
 }
 
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.

@@ -16,12 +16,14 @@ use crate::members::MembershipError;
 use crate::pb::v1;
 use crate::peers::{CALL_WAIT, Call, Lane, Route, incarnations};
 use crate::raft::log::sample::Sample;
-use crate::raft::{Error, NodeId, convert, raft_error};
+use crate::raft::{Error, NodeId, convert, entry_id, raft_error};
 use crate::recovery::offline::{self, OfflineReplica};
 use crate::recovery::{Recovered, data_dir, unreadable_entry};
 use crate::runtime::random::random;
 use crate::runtime::{blocking, spawn};
-use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
+use crate::storage::{
+    DataDir, Identity, Lineage, NO_CLUSTER, PeerDurableIndexes, entries_conflict,
+};
 use crate::write::new_cluster_id;
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
@@ -267,7 +269,7 @@ impl Supervisor {
         Ok(Ok(()))
     }
 
-    /// The last batch in this log, if restarted members have committed another entry in its place.
+    /// The last batch in this log, if restarted members have another entry in its place, or do not say.
     async fn overwritten_entry(&self, round: &ProbeRound) -> Result<Option<Sample>, Error> {
         let Some((peer, recovered)) = restarted_member(round).zip(self.recovered.as_ref()) else {
             return Ok(None);
@@ -286,7 +288,8 @@ impl Supervisor {
         let response = connection
             .identify(Call { route: Route::default(), timeout: CALL_WAIT }, request)
             .await;
-        Ok(last.filter(|_| response.is_ok_and(|it| it.contradicts)))
+        let is_cut = peer.last_entry.is_some_and(|theirs| entries_conflict(theirs, entry_id(id)));
+        Ok(last.filter(|_| is_cut || !response.is_ok_and(|it| !it.contradicts)))
     }
 
     /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,

@@ -266,3 +266,19 @@ fn old_data_is_not_migrated_while_a_peer_runs_an_older_version() {
     change_log(&mut state, |log| log.is_migrated = true);
     assert_eq!(decide_beside_older(&state), Action::Resume);
 }
+
+#[test]
+fn a_disk_with_unconfirmed_entries_lets_restarted_members_with_a_newer_log_elect_first() {
+    let me = stopped(1, OLD, THREE);
+    let newer = |node| {
+        let mut state = stopped(node, OLD, THREE);
+        change_log(&mut state, |log| log.last_leader = Some(LeaderId { term: 3, node_id: 2 }));
+        state
+    };
+    let (early, starting) = (Duration::from_secs(1), [2, 3].map(|node| info(&newer(node))));
+    assert_eq!(action(&me, &starting, &[], early), Action::Hold);
+    assert_eq!(action(&me, &starting, &[], LATE), Action::Resume);
+    assert_eq!(action(&me, &[2, 3].map(|node| led(newer(node))), &[], early), Action::Resume);
+    // The only other member needs this one for an election.
+    assert_eq!(action(&me, &[info(&running(newer(2)))], &[3], early), Action::Resume);
+}
