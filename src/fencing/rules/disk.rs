@@ -198,7 +198,15 @@ pub(crate) fn restarted_member(round: &ProbeRound) -> Option<&PeerInfo> {
     let leader = |it: &PeerInfo| it.last_entry.map(|[term, node, _]| (term, node));
     let members = round.responding_members();
     let have_restarted = members.clone().all(|peer| peer.known_incarnation == 0);
-    let later = members.filter(|peer| have_restarted && leader(peer) > leader(&round.me));
+    // Raft accepts no entries in place of committed ones, and gets none from a cluster that lacks this member.
+    let can_overwrite = |peer: &&PeerInfo| {
+        !peer.is_fenced
+            && !peer.conflicts_with(&round.me)
+            && peer.membership.get_node(&round.me.node).is_some()
+    };
+    let later = members
+        .filter(can_overwrite)
+        .filter(|peer| have_restarted && leader(peer) > leader(&round.me));
     later.max_by_key(|peer| (peer.has_live_leader(), peer.last_entry))
 }
 

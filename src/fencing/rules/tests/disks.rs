@@ -279,6 +279,14 @@ fn a_disk_with_unconfirmed_entries_lets_restarted_members_with_a_newer_log_elect
     assert_eq!(action(&me, &starting, &[], early), Action::Hold);
     assert_eq!(action(&me, &starting, &[], LATE), Action::Resume);
     assert_eq!(action(&me, &[2, 3].map(|node| led(newer(node))), &[], early), Action::Resume);
+    let round =
+        |peer| ProbeRound { peers: [(2, peer)].into(), ..ProbeRound::new(info(&me), me.since) };
+    assert!(restarted_member(&round(led(newer(2)))).is_some());
+    // An old copy from when it was the only voter.
+    assert!(
+        restarted_member(&round(PeerInfo { membership: membership(&[2]), ..led(newer(2)) }))
+            .is_none()
+    );
     // The only other member needs this one for an election.
     assert_eq!(action(&me, &[info(&running(newer(2)))], &[3], early), Action::Resume);
 }
