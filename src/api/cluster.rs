@@ -167,6 +167,18 @@ pub(crate) struct Issue {
     pub(crate) remedy: String,
 }
 
+impl Issue {
+    /// Advice that is no health condition, and raises no alert.
+    pub(crate) fn notice(reason: &str, text: String, remedy: &str) -> Issue {
+        Issue {
+            reason: reason.to_owned(),
+            severity: "notice".to_owned(),
+            text,
+            remedy: remedy.to_owned(),
+        }
+    }
+}
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Member {

@@ -4,8 +4,7 @@ use super::info::lineage_to_pb;
 use super::processes::ProcessTable;
 use super::state::{Disk, NodeState, Phase};
 use crate::group::BatchFormat;
-use crate::memory;
-use crate::memory::Limit;
+use crate::memory::{self, Limit};
 use crate::pb::v1;
 use crate::raft::{Membership, convert};
 use crate::storage::NO_CLUSTER;
@@ -44,7 +43,7 @@ impl NodeState {
             cluster_id: if holds_cluster { self.identity.cluster.to_vec() } else { vec![] }.into(),
             adopted: has_cluster,
             claim: Some(lineage_to_pb(&self.lineage())),
-            history: self.history().to_pb(),
+            history: self.history().0,
             moves: self.metadata.moves.clone(),
             unserved_since: self.unserved_since(),
             loading: self.phase == Phase::Loading,

@@ -128,7 +128,7 @@ impl PeerInfo {
             label: pb.label.clone(),
             expect: pb.bootstrap_expect as usize,
             cluster,
-            history: History::from_pb(&pb.history),
+            history: History::default().merge(&pb.history),
             moves: pb.moves.clone(),
             unserved_since: pb.unserved_since,
             membership,

@@ -13,8 +13,7 @@ use crate::members::MembershipError;
 use crate::members::error::MembershipError::{Permanent, Retryable};
 use crate::recovery::is_client_change;
 use crate::runtime::blocking;
-use crate::storage;
-use crate::storage::{DataDir, FenceKind, Identity, NodeMetadata};
+use crate::storage::{self, DataDir, FenceKind, Identity, NodeMetadata};
 
 /// For `ctl recover`, a peer is down only if it misses this many rounds of probes.
 const RECOVERY_ROUNDS: usize = 3;

@@ -1,27 +1,27 @@
 //! The members of the cluster as one replica sees them.
 
-use std::sync::Arc;
 use std::time::Duration;
 
+use super::sample::Collector;
 use crate::members::effective_target;
 use crate::pb::v1;
-use crate::quorum::slots::{Policy, slot_for};
+use crate::quorum::slots::slot_for;
 use crate::quorum::{Evidence, Fault, Quorum};
-use crate::raft::{Observer, Status, voters_of};
+use crate::raft::{Status, voters_of};
 use crate::telemetry::BuildInfo;
-use crate::time::clock::{Clock, UnixNanos, rfc3339};
-use crate::write::Capacities;
+use crate::time::clock::{UnixNanos, rfc3339};
 
 /// A member's Raft role.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Role {
     Leader,
+    #[default]
     Follower,
     Learner,
 }
 
 /// The status of one member.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MemberStatus {
     pub(crate) name: String,
     pub(crate) id: u64,
@@ -73,17 +73,9 @@ pub(super) fn rfc3339_seconds(UnixNanos(nanos): UnixNanos) -> String {
     rfc3339(UnixNanos(nanos - nanos.rem_euclid(1_000_000_000)))
 }
 
-/// The sources of the members' status.
-pub(crate) struct MemberView {
-    pub(crate) observer: Arc<Observer>,
-    pub(crate) capacities: Capacities,
-    pub(crate) policy: Policy,
-    pub(crate) clock: Clock,
-}
-
-impl MemberView {
+impl Collector {
     /// The status of all members, sorted by name.
-    pub(super) fn list(&self, status: &Status, quorum: &Quorum) -> Vec<MemberStatus> {
+    pub(super) fn members(&self, status: &Status, quorum: &Quorum) -> Vec<MemberStatus> {
         let membership = status.members();
 
         let mut members: Vec<_> =
@@ -111,7 +103,7 @@ impl MemberView {
         quorum: &Quorum,
         evidence: &Evidence,
     ) -> Option<MemberStatus> {
-        let Capacities { raft, table } = &self.capacities;
+        let Collector { raft, table, .. } = self;
         let Evidence { id, is_voter: voter, .. } = *evidence;
         let member = status.membership.get_node(&id)?;
         let is_me = id == raft.me;
@@ -127,7 +119,7 @@ impl MemberView {
             _ if fault.is_latent() => fault.text().to_owned(),
             _ if is_me => self.observer.follow_error(status),
             Ok(report) => report.cannot_follow.clone(),
-            Err(why) => why.to_string(),
+            Err(why) => why.clone(),
         });
         let match_index = match (&report, status.matched(id)) {
             _ if is_me => Some(last),

@@ -22,7 +22,7 @@ mod verdict;
 pub(crate) use conditions::OPEN_PORT_REMEDY;
 pub(crate) use finding::Finding;
 pub(crate) use logger::HealthLogger;
-pub(crate) use members::{MemberStatus, MemberView, Role};
+pub(crate) use members::{MemberStatus, Role};
 pub(crate) use placement::shared_nodes;
 pub(crate) use ready::{Check, Health};
 pub(crate) use sample::Collector;

@@ -14,7 +14,7 @@ pub(crate) fn shared_nodes(sample: &Sample, own: &str, table: &PeerTable) -> Vec
         let node = if voter.id == sample.me {
             own.to_owned()
         } else {
-            table.node_name(voter.id).unwrap_or_default()
+            table.last(voter.id, |it| it.node_name.clone()).unwrap_or_default()
         };
         nodes.entry(node).or_default().push(voter.id);
     }
@@ -25,17 +25,11 @@ pub(crate) fn shared_nodes(sample: &Sample, own: &str, table: &PeerTable) -> Vec
         let mut names: Vec<_> =
             ids.into_iter().filter_map(|id| Some(&*sample.member(id)?.name)).collect();
         names.sort_unstable();
-        Issue {
-            reason: "shared_node".to_owned(),
-            severity: "notice".to_owned(),
-            text: format!(
-                "losing the node {node} would lose the quorum: it runs {}",
-                names.join(", ")
-            ),
-            remedy:
-                "move a replica to another node; in the Helm chart, set `podAntiAffinity: hard`"
-                    .to_owned(),
-        }
+        let text =
+            format!("losing the node {node} would lose the quorum: it runs {}", names.join(", "));
+        let remedy =
+            "move a replica to another node; in the Helm chart, set `podAntiAffinity: hard`";
+        Issue::notice("shared_node", text, remedy)
     };
     nodes.into_iter().map(notice).collect()
 }

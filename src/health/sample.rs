@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::members::{MemberStatus, MemberView};
+use super::members::MemberStatus;
 use crate::fencing::{Mismatch, NodeState, Problem, ProcessTable};
 use crate::members::{effective_target, may_be_promoted};
 use crate::peers::{DISK_TIMEOUT, PeerTable, SLOW_DISK_COMMIT_TIMEOUT, Timing};
+use crate::quorum::slots::Policy;
 use crate::quorum::{Fault, Quorum};
 use crate::raft::{DiskSpace, Observer, Raft};
 use crate::storage::ReplicaRef;
 use crate::telemetry::audit;
-use crate::write::{Capacity, Outcomes, Recent};
+use crate::time::clock::Clock;
+use crate::write::{Capacities, Capacity, Outcomes, Recent};
 
 /// Whether the disks have enough free space for pushes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -123,7 +125,9 @@ pub(crate) struct Collector {
     pub(crate) table: Arc<PeerTable>,
     pub(crate) processes: Arc<ProcessTable>,
     pub(crate) space: Arc<DiskSpace>,
-    pub(crate) members: MemberView,
+    pub(crate) capacities: Capacities,
+    pub(crate) policy: Policy,
+    pub(crate) clock: Clock,
     pub(crate) request_timeout: Duration,
     /// Why the last request to join was rejected; empty if it was not.
     pub(crate) join_error: Mutex<String>,
@@ -145,9 +149,10 @@ impl Collector {
         let (status, silence, age) = (raft.status(), self.silence(), observer.started_at.elapsed());
         let quorum = observer.quorum(&status);
         let is_led = silence.is_some_and(|silence| silence < raft.timing.alive_for());
-        let members = self
-            .members
-            .list(&status, &Quorum { leader: quorum.leader.filter(|_| is_led), ..quorum.clone() });
+        let members = self.members(
+            &status,
+            &Quorum { leader: quorum.leader.filter(|_| is_led), ..quorum.clone() },
+        );
         let others = || quorum.members.iter().filter(|it| it.id != raft.me);
         let other_accepts_pushes = others().any(|it| it.is_voter && table.can_accept_pushes(it.id));
         let remote = status.leader.filter(|_| !status.is_leader());
@@ -155,7 +160,7 @@ impl Collector {
         let lost = remote.filter(|id| members.iter().any(|it| it.id == *id && !it.reachable));
         let lost_since = lost.and_then(|id| table.failing_since(id));
         let has_slow_disk = members.iter().any(|it| table.links.has_slow_disk(it.id));
-        let expect = self.members.policy.expect;
+        let expect = self.policy.expect;
         Sample {
             me: raft.me,
             timing: raft.timing,
@@ -183,12 +188,12 @@ impl Collector {
                 .max(Duration::from_millis(report.uncommitted_ms.into())),
             leader_is_slow: report.commits_slowly,
             leader_lacks_quorum: report.lacks_quorum,
-            differing: table.differing(),
-            agreeing: table.agreeing(),
+            differing: table.with_agreement(false),
+            agreeing: table.with_agreement(true),
             staleness: raft.staleness(),
             is_late: table.links.is_late(raft.me),
             disk: self.disk_state(&quorum, other_accepts_pushes),
-            memory: self.members.capacities.smallest().if_limited(),
+            memory: self.capacities.smallest().if_limited(),
             is_unaudited: audit::forbids_changes(),
             is_peer_port_open: state.options.host.as_ref().is_some_and(|it| it.is_peer_port_open()),
             other_accepts_pushes,

@@ -12,7 +12,7 @@ use super::lag::lag_reason;
 use super::target::stored_target;
 use crate::pb::v1::change_members_request::Change;
 use crate::quorum::slots::{VoterSlot, slot_for};
-use crate::raft::{Membership, Status, voters_of};
+use crate::raft::{Membership, MembershipChange, Status, voters_of};
 use crate::runtime::LogThrottle;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -65,20 +65,27 @@ impl Autopilot<'_> {
         if !is_joint {
             self.observe(status);
         }
-        // Without a quorum, each attempt would only produce a log line.
-        if !members.raft.has_quorum() {
+        // Without a quorum, or during another change, each attempt would only produce a log line.
+        if !members.raft.has_quorum() || status.committed_membership != status.membership {
             return Ok(());
         }
-        if is_joint {
-            // A change by this leader holds the lock until it is complete, so this cannot interfere.
-            let is_committed = status.committed_membership == status.membership;
-            return if is_committed { members.complete_joint_config().await } else { Ok(()) };
-        }
-        if stored_target(membership) == 0 && members.target_voters(membership) > 0 {
-            return members.store_target_voters().await;
-        }
-        if let Some((slot, id)) = self.next_promotion(membership) {
-            return members.promote_into(status, id, slot).await;
+        let target = members.target_voters(membership);
+        let lacks_target = stored_target(membership) == 0 && target > 0;
+        let promotion = self.next_promotion(membership);
+        if is_joint || lacks_target || promotion.is_some() {
+            // A change by this leader holds the lock until it is complete, so these cannot interfere.
+            let Some((_guard, now)) = members.lock_if_unchanged(status).await? else {
+                return Ok(());
+            };
+            return match promotion {
+                // This completes the change that an earlier leader has left.
+                _ if is_joint => {
+                    members.submit(&now, MembershipChange::AddVoterIds([].into())).await
+                }
+                Some((VoterSlot::Replacing(dead), _)) if now.is_alive(dead) => Ok(()),
+                Some((slot, id)) if !lacks_target => members.promote(&now, id, Some(slot)).await,
+                _ => members.set_target_voters(&now, target, Vec::new()).await,
+            };
         }
         let Some(CleanUp { after, voters_min }) = self.clean_up else { return Ok(()) };
         let voters: BTreeSet<u64> = membership.voter_ids().collect();

@@ -169,9 +169,7 @@ impl Members {
     }
 
     /// Takes the lock that serializes membership changes.
-    pub(super) async fn lock_changes(
-        &self,
-    ) -> Result<MutexGuard<'_, Option<Instant>>, MembershipError> {
+    async fn lock_changes(&self) -> Result<MutexGuard<'_, Option<Instant>>, MembershipError> {
         let guard = timeout(CHANGE_TIMEOUT, self.changing.lock()).await;
         let guard =
             guard.map_err(|_| Retryable("another membership change is in progress".to_owned()))?;
@@ -181,14 +179,13 @@ impl Members {
         Ok(guard)
     }
 
-    /// Completes a joint configuration that an earlier leader left, if there is one.
-    pub(super) async fn complete_joint_config(&self) -> Result<(), MembershipError> {
-        let _guard = self.lock_changes().await?;
-        let status = self.raft.status();
-        if status.members().get_joint_config().len() < 2 {
-            return Ok(());
-        }
-        self.submit(&status, MembershipChange::AddVoterIds(BTreeSet::new())).await
+    /// Takes that lock, and returns the status then. `None`: the membership has changed since `observed`.
+    pub(super) async fn lock_if_unchanged(
+        &self,
+        observed: &Status,
+    ) -> Result<Option<(impl Send, Status)>, MembershipError> {
+        let (guard, status) = (self.lock_changes().await?, self.raft.status());
+        Ok((status.membership == observed.membership).then_some((guard, status)))
     }
 
     async fn remove(&self, status: &Status, id: u64, force: bool) -> Result<(), MembershipError> {
@@ -265,7 +262,7 @@ impl Members {
         }
     }
 
-    /// Commits a change, provided that the membership in `metrics` is still current.
+    /// Commits a change, provided that the membership in `status` is still current.
     pub(super) async fn submit(
         &self,
         status: &Status,

@@ -86,31 +86,4 @@ impl Members {
         tracing::info!(%node, name, replaced = replaced.join(", "), "learner promoted to voter");
         Ok(())
     }
-
-    /// Stores the target voter count in the membership, if it has none yet.
-    pub(super) async fn store_target_voters(&self) -> Result<(), MembershipError> {
-        let _guard = self.lock_changes().await?;
-        let status = self.raft.status();
-        let membership = status.members();
-        match stored_target(membership) {
-            0 => self.set_target_voters(&status, self.target_voters(membership), Vec::new()).await,
-            _ => Ok(()),
-        }
-    }
-
-    /// Promotes a learner into `slot`, unless the membership has changed or the replaced voter is back.
-    pub(super) async fn promote_into(
-        &self,
-        observed: &Status,
-        id: u64,
-        slot: VoterSlot,
-    ) -> Result<(), MembershipError> {
-        let _guard = self.lock_changes().await?;
-        let status = self.raft.status();
-        let is_back = matches!(slot, VoterSlot::Replacing(dead) if status.is_alive(dead));
-        if is_back || status.membership != observed.membership {
-            return Ok(());
-        }
-        self.promote(&status, id, Some(slot)).await
-    }
 }

@@ -20,7 +20,7 @@ use crate::runtime::{LogThrottle, watch};
 pub(crate) type KnownAddresses = BTreeMap<String, BTreeSet<SocketAddr>>;
 
 /// Receives the result of a lookup.
-pub(crate) type Done = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
+pub(crate) type Done = Arc<dyn Fn(io::Result<Vec<SocketAddr>>) + Send + Sync>;
 /// Starts a lookup, without waiting for it.
 type Lookup = dyn Fn(&str, Done) + Send + Sync;
 
@@ -198,25 +198,17 @@ impl Resolver {
         });
         if is_new {
             let record = record.clone();
-            (self.lookup)(name, Box::new(move |result| complete(&record, result)));
+            (self.lookup)(name, Arc::new(move |result| complete(&record, result)));
         }
         (since, lookups)
     }
 }
 
 fn look_up_on_thread(name: &str, done: Done) {
-    // `done` is handed over afterwards, because a failed spawn would drop it.
-    let name = name.to_owned();
-    let (hand_over, handed) = std::sync::mpsc::sync_channel::<Done>(1);
-    let work = move || {
-        let found = name.to_socket_addrs().map(Iterator::collect);
-        if let Ok(done) = handed.recv() {
-            done(found);
-        }
-    };
-    match std::thread::Builder::new().name("dns".to_owned()).spawn(work) {
-        Ok(_detached) => drop(hand_over.send(done)),
-        Err(err) => done(Err(err)),
+    let (name, on_thread) = (name.to_owned(), Arc::clone(&done));
+    let work = move || on_thread(name.to_socket_addrs().map(Iterator::collect));
+    if let Err(err) = std::thread::Builder::new().name("dns".to_owned()).spawn(work) {
+        done(Err(err));
     }
 }
 

@@ -25,15 +25,6 @@ pub(crate) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
     a.since(b).max(b.since(a))
 }
 
-/// Why there is no recent probe response from a member.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum NoReport {
-    #[error("not probed yet")]
-    NotProbed,
-    #[error(transparent)]
-    Failed(CallError),
-}
-
 /// What this replica knows of the other members.
 #[derive(Default)]
 pub(crate) struct PeerTable {
@@ -123,12 +114,13 @@ impl PeerTable {
     }
 
     /// A member's last probe response if it is recent, or else the reason why there is none.
-    pub(crate) fn report(&self, node: u64) -> Result<v1::IdentifyResponse, NoReport> {
+    pub(crate) fn report(&self, node: u64) -> Result<v1::IdentifyResponse, String> {
         let members = self.members.lock();
         let health = members.get(&node);
-        let failure = health.and_then(|health| health.failure.clone());
+        let failure = health.and_then(|health| health.failure.as_ref());
         let recent = health.and_then(MemberHealth::recent).cloned();
-        recent.ok_or_else(|| failure.map_or(NoReport::NotProbed, NoReport::Failed))
+        recent
+            .ok_or_else(|| failure.map_or_else(|| "not probed yet".to_owned(), ToString::to_string))
     }
 
     /// What a member has reported. It has acknowledged the heartbeat that was sent at `acked_at`.
@@ -167,17 +159,8 @@ impl PeerTable {
         self.members.lock().get(&node)?.failing_since
     }
 
-    /// The members whose state recently matched this replica's at the same log index.
-    pub(crate) fn agreeing(&self) -> BTreeSet<u64> {
-        self.members_by_agreement(true)
-    }
-
-    /// The members whose state recently differed from this replica's at the same log index.
-    pub(crate) fn differing(&self) -> BTreeSet<u64> {
-        self.members_by_agreement(false)
-    }
-
-    fn members_by_agreement(&self, agrees: bool) -> BTreeSet<u64> {
+    /// The members whose state recently matched this replica's at the same log index, or else differed.
+    pub(crate) fn with_agreement(&self, agrees: bool) -> BTreeSet<u64> {
         let is_match = |report: &Report| {
             report.response.agrees == Some(agrees) && report.at.elapsed() < REACHABLE_FOR
         };
@@ -186,33 +169,14 @@ impl PeerTable {
         found.map(|(node, _)| *node).collect()
     }
 
-    /// The newest log format that a member supports, by its last response of any age.
-    pub(crate) fn batch_format_max(&self, node: u64) -> Option<u32> {
-        Some(self.members.lock().get(&node)?.last.as_ref()?.response.batch_format_max)
+    /// Reads a member's last response, of any age.
+    pub(crate) fn last<T>(&self, node: u64, read: fn(&v1::IdentifyResponse) -> T) -> Option<T> {
+        Some(read(&self.members.lock().get(&node)?.last.as_ref()?.response))
     }
 
-    /// The machine of a member, by its last response of any age.
-    pub(crate) fn node_name(&self, node: u64) -> Option<String> {
-        Some(self.members.lock().get(&node)?.last.as_ref()?.response.node_name.clone())
-    }
-
-    /// Whether some member has reported that it does not support this format.
-    pub(crate) fn knows_of_format_below(&self, format: u32) -> bool {
-        let members = self.members.lock();
-        let mut reports = members.values().flat_map(|member| &member.last);
-        reports.any(|last| last.response.batch_format_max < format)
-    }
-
-    /// When a member was upgraded to its current version, according to its last response.
-    pub(crate) fn upgraded_at(&self, node: u64) -> Option<UnixNanos> {
-        self.members.lock().get(&node)?.last.as_ref()?.response.upgraded_at_nanos.map(UnixNanos)
-    }
-
-    /// The latest upgrade time that any member has reported.
-    pub(crate) fn latest_upgrade(&self) -> Option<UnixNanos> {
-        let members = self.members.lock();
-        let reports = members.values().flat_map(|member| &member.last);
-        reports.filter_map(|last| last.response.upgraded_at_nanos).max().map(UnixNanos)
+    /// Reads the last response of each member that has responded.
+    pub(crate) fn all_last<T>(&self, read: fn(&v1::IdentifyResponse) -> T) -> Vec<T> {
+        self.members.lock().values().flat_map(|it| &it.last).map(|it| read(&it.response)).collect()
     }
 
     /// Lower and upper bounds on a member's clock, extrapolated from its last response, when this

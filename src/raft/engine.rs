@@ -144,7 +144,11 @@ impl Engine {
         let log = Arc::clone(&self.follower.store.log);
         let closing = blocking::spawn_blocking(move || log.close());
         let closed = tokio::time::timeout(LOG_STOP_TIMEOUT, closing).await;
-        closed.map_or(Err(Error::CloseTimeout(LOG_STOP_TIMEOUT)), |_| Ok(()))
+        let why = format!(
+            "the raft log was not closed within {LOG_STOP_TIMEOUT:?}: the disk is unresponsive; acknowledged \
+             pushes are durable: check the disk, then restart"
+        );
+        closed.map_or(Err(Error::Failed(why)), |_| Ok(()))
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) enum Unavailable {
     )]
     Timeout(String),
     /// No leader with a quorum was found in time; nothing was proposed. The queues report every
-    /// such timeout this way, and `timeouts::diagnose` then finds the cause.
+    /// such timeout this way, and `Verdict::explain` then finds the cause.
     #[error("no quorum: {0:.190}")]
     NoQuorum(String),
     /// The request timed out in a queue, although the cluster works; nothing was proposed.
@@ -103,17 +103,8 @@ impl Error {
 
     /// Whether the disk works but its contents cannot be trusted.
     pub(crate) fn is_untrusted_disk(&self) -> bool {
-        match self {
-            Error::Untrusted(_) => true,
-            Error::Storage(err) => err.kind == storage::Kind::Corrupt,
-            Error::Decode { .. }
-            | Error::Write { .. }
-            | Error::Thread { .. }
-            | Error::Raft(_)
-            | Error::Failed(_)
-            | Error::StandaloneMember(_)
-            | Error::CloseTimeout(_) => false,
-        }
+        matches!(self, Error::Untrusted(_))
+            || matches!(self, Error::Storage(err) if err.kind == storage::Kind::Corrupt)
     }
 }
 
@@ -132,26 +123,13 @@ pub(crate) enum Error {
     /// A snapshot or a new log could not be encoded or written.
     #[error("cannot write {what}: {source}; check the disk and its free space")]
     Write { what: &'static str, source: std::io::Error },
-    /// A thread cannot be started.
-    #[error("cannot start a thread: {source}; check the limits on processes and memory")]
-    Thread { source: std::io::Error },
+
     /// Raft stopped by itself, or could not start.
     #[error("raft has stopped: {0}; fix the cause and restart, or report this if none is named")]
     Raft(String),
-    /// The replica failed for this reason, or was stopped during start-up.
+    /// Any other reason, with its remedy.
     #[error("{0}")]
     Failed(String),
-    /// A member of a multi-node cluster was started standalone, where it could never reach a quorum.
-    #[error(
-        "this disk belongs to a cluster of {0}: start it with the --cluster.* flags that it had; if the \
-         others are permanently lost, see `quorumgate recover --help`"
-    )]
-    StandaloneMember(String),
-    /// The log could not be closed in time.
-    #[error(
-        "the raft log was not closed within {0:?}: the disk is unresponsive; acknowledged pushes are durable: check the disk, then restart"
-    )]
-    CloseTimeout(Duration),
 }
 
 /// Wraps an error that stops Raft, or keeps it from starting.

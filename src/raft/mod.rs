@@ -43,6 +43,6 @@ pub(crate) use state::store::StateStore;
 pub(crate) use state::writer::StateWriter;
 pub(crate) use status::Status;
 pub(crate) use types::{
-    Command, LeaderId, LogId, Member, Membership, MembershipChange, NodeId, Payload, Reply,
+    Command, Entry, LeaderId, LogId, Member, Membership, MembershipChange, NodeId, Payload, Reply,
     StoredMembership, Vote, convert, entry_id, is_majority, log_id, voters_of,
 };

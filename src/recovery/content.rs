@@ -8,9 +8,8 @@ use std::path::Path;
 
 use crate::group::{GroupStore, Restore};
 use crate::raft::{Error, LAST_APPLIED_KEY, LastApplied, convert, snapshots};
-use crate::storage;
 use crate::storage::{
-    CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,
+    self, CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,
     Options as LogOptions, RaftLog, Snapshots as SnapshotDir, StateDb,
 };
 

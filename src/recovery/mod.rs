@@ -12,5 +12,5 @@ mod recovered;
 mod served;
 
 pub(crate) use member_state::PersistedMemberState;
-pub(crate) use recovered::{Recovered, unreadable_entry};
+pub(crate) use recovered::{Recovered, apply_log, unreadable_entry};
 pub(crate) use served::{BACKUP_JOB, is_client_change};

@@ -13,11 +13,10 @@ use super::served::is_client_change;
 use crate::group::BatchFormat;
 use crate::group::change::Batch;
 use crate::raft::{
-    Error, LastApplied, LogStore, Machine, Membership, Payload, Snapshots, StateStore, StateWriter,
-    convert, decode, last_log_id, read_bytes_max, snapshots,
+    Entry, Error, LastApplied, LogStore, Machine, Membership, Payload, Snapshots, StateStore,
+    StateWriter, convert, decode, last_log_id, read_bytes_max, snapshots,
 };
-use crate::storage;
-use crate::storage::{DataDir, Identity, Kind, Options as LogOptions, RaftLog, Record};
+use crate::storage::{self, DataDir, Identity, Kind, Options as LogOptions, RaftLog, Record};
 use crate::telemetry::Metrics;
 
 /// A replica's recovered state, with its open log, snapshots and state database.
@@ -75,8 +74,10 @@ impl Recovered {
             path = %path.display(),
             "recovered the state"
         );
-        let uncovered = log_bytes_after(&log, snapshots.newest().map(|file| file.index))?;
-        logged.store(uncovered, Ordering::Relaxed);
+        logged.store(0, Ordering::Relaxed);
+        for record in records_after(&log, snapshots.newest().map(|file| file.index)) {
+            logged.fetch_add(record?.bytes.len() as u64, Ordering::Relaxed);
+        }
         let machine = Arc::new(Machine::new(store, last_applied, metrics.clone()));
         #[cfg(test)]
         if options.log_driver.is_some() {
@@ -87,8 +88,7 @@ impl Recovered {
         let dir = Arc::clone(&data_dir);
         let reserve = options.disk_free_min;
         let writer =
-            StateWriter::start(db, dir, Arc::clone(&machine), Arc::clone(&snapshots), reserve)
-                .map_err(|source| Error::Thread { source })?;
+            StateWriter::start(db, dir, Arc::clone(&machine), Arc::clone(&snapshots), reserve)?;
         Ok(Recovered { identity, machine, log: Arc::new(log), logged, snapshots, writer, data_dir })
     }
 
@@ -97,16 +97,11 @@ impl Recovered {
         self.log.last_index().is_some() || self.machine.last_applied().log_id.is_some()
     }
 
-    /// The log store for openraft.
-    pub(crate) fn log_store(&self) -> LogStore {
-        LogStore::new(Arc::clone(&self.log), Arc::clone(&self.data_dir), self.identity.clone())
-    }
-
-    /// The state machine store for openraft.
-    pub(crate) fn state_store(&self, log: LogStore) -> StateStore {
+    /// The state machine and the log, as Raft uses them.
+    pub(crate) fn state_store(&self) -> StateStore {
         StateStore {
             machine: Arc::clone(&self.machine),
-            log,
+            log: LogStore::new(self.log.clone(), self.data_dir.clone(), self.identity.clone()),
             snapshots: Arc::clone(&self.snapshots),
             writer: self.writer.clone(),
             hash_key: self.identity.cluster,
@@ -125,13 +120,11 @@ impl Recovered {
         let LastApplied { log_id, membership } = self.machine.last_applied();
         let index = membership.log_id().as_ref().map_or(0, |id| id.index);
         let mut found = vec![(index, membership.membership().clone())];
-        for_each_record(&self.log, log_id.map_or(0, |id| id.index + 1), |record| {
-            let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
-            if let Payload::Membership(membership) = entry.payload {
-                found.push((entry.log_id.index, membership));
+        for entry in entries_after(&self.log, log_id.map(|id| id.index)) {
+            if let Entry { log_id, payload: Payload::Membership(membership) } = entry? {
+                found.push((log_id.index, membership));
             }
-            Ok(())
-        })?;
+        }
         Ok(found)
     }
 
@@ -151,26 +144,27 @@ impl Recovered {
     }
 
     fn has_batch_after(&self, index: u64, matches: fn(&Batch) -> bool) -> Result<bool, Error> {
-        let mut found = false;
-        for_each_record(&self.log, self.log.purged_index().max(index) + 1, |record| {
-            let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
-            if let (false, Payload::Normal(command)) = (found, &entry.payload) {
-                let batch = decode(entry.log_id.index, &command.0).map_err(unreadable_entry)?;
-                found = matches(&batch);
+        for entry in entries_after(&self.log, Some(self.log.purged_index().max(index))) {
+            if let Entry { log_id, payload: Payload::Normal(command) } = entry?
+                && matches(&decode(log_id.index, &command.0).map_err(unreadable_entry)?)
+            {
+                return Ok(true);
             }
-            Ok(())
-        })?;
-        Ok(found)
+        }
+        Ok(false)
     }
+}
 
-    /// Applies the rest of the log. Only valid on the only voter, whose durable entries are committed.
-    pub(crate) fn apply_log(&self) -> Result<(), Error> {
-        let next = self.machine.last_applied().index().map_or(0, |index| index + 1);
-        for_each_record(&self.log, next, |record| {
-            let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
-            self.machine.apply(&entry).map(drop).map_err(unreadable_entry)
-        })
+/// Applies the rest of the log, committed or not. The only voter's durable entries are all committed.
+pub(crate) fn apply_log(log: &RaftLog, machine: &Machine) -> Result<(), Error> {
+    for entry in entries_after(log, machine.last_applied().index()) {
+        let entry = entry?;
+        // The log may be older than the state, and end with entries of a deposed leader.
+        if Some(entry.log_id) >= machine.last_applied().log_id {
+            machine.apply(&entry).map_err(unreadable_entry)?;
+        }
     }
+    Ok(())
 }
 
 pub(crate) fn unreadable_entry(source: std::io::Error) -> Error {
@@ -189,29 +183,23 @@ fn observed_log(logged: Arc<AtomicU64>, metrics: Metrics) -> LogOptions {
     LogOptions { on_sync, ..LogOptions::default() }
 }
 
-/// The size of the log entries after the snapshot at this index.
-fn log_bytes_after(log: &RaftLog, snapshot: Option<u64>) -> Result<u64, Error> {
-    let mut bytes = 0;
-    for_each_record(log, snapshot.map_or(0, |index| index + 1), |record| {
-        bytes += record.bytes.len() as u64;
-        Ok(())
-    })?;
-    Ok(bytes)
+/// The log's records after `index`, which are read in pieces. An error ends them.
+fn records_after(log: &RaftLog, index: Option<u64>) -> impl Iterator<Item = Result<Record, Error>> {
+    let mut next = Some(index.map_or(0, |index| index + 1));
+    let pieces = std::iter::from_fn(move || {
+        let from = next.take().filter(|next| log.last_index() >= Some(*next))?;
+        Some(match log.read(from..u64::MAX, read_bytes_max()) {
+            Ok(records) => {
+                records.into_iter().inspect(|it| next = Some(it.index + 1)).map(Ok).collect()
+            }
+            Err(err) => vec![Err(err.into())],
+        })
+    });
+    pieces.flatten()
 }
 
-/// Calls `visit` for each log record from index `next` on.
-pub(crate) fn for_each_record(
-    log: &RaftLog,
-    mut next: u64,
-    mut visit: impl FnMut(Record) -> Result<(), Error>,
-) -> Result<(), Error> {
-    while log.last_index() >= Some(next) {
-        let records = log.read(next..u64::MAX, read_bytes_max())?;
-        let Some(last) = records.last() else { break };
-        next = last.index + 1;
-        records.into_iter().try_for_each(&mut visit)?;
-    }
-    Ok(())
+fn entries_after(log: &RaftLog, index: Option<u64>) -> impl Iterator<Item = Result<Entry, Error>> {
+    records_after(log, index).map(|it| convert::decode_entry(it?.bytes).map_err(unreadable_entry))
 }
 
 /// Cuts off a corrupt or truncated log, whose affected entries the checkpoint covers. Fails if the

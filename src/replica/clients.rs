@@ -11,34 +11,12 @@ use super::running::Running;
 use crate::group::change::Mutation;
 use crate::group::{BatchFormat, Footprint, View};
 use crate::members::{MembershipError, MembershipRequest};
-use crate::pb::v1::Fault;
-use crate::pb::v1::change_members_request::Change as PbChange;
+use crate::pb::v1::change_members_request::Change;
 use crate::raft::{SnapshotExport, Unavailable};
 use crate::write::{Applied, check_size};
 
 /// How long a request waits for a replica that is starting.
 const START_WAIT: Duration = Duration::from_secs(5);
-
-/// A membership or leadership change that an operator requests.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum MemberChange {
-    /// Add the replica that is waiting at this peer address.
-    Add { address: String },
-    /// Remove a member.
-    Remove(u64),
-    /// Like `Remove`, even if pushes may stop.
-    ForceRemove(u64),
-    /// Make a learner a voter.
-    Promote(u64),
-    /// Transfer leadership to this voter; `None`: to any other.
-    TransferLeader(Option<u64>),
-    /// End the time in which a downgrade is possible (`ctl upgrade finish`).
-    FinishUpgrade,
-    /// Lift the fence that keeps this replica from running Raft (`ctl unfence`).
-    Unfence,
-    /// Make a member silent for this time, or else make it exit.
-    Fault(u64, Option<Duration>),
-}
 
 impl Replica {
     /// Commits one change and returns its outcome.
@@ -115,32 +93,22 @@ impl Replica {
         }
     }
 
-    /// Asks the leader to change the membership. Unfencing is local.
+    /// Asks the leader for an operator's change. A join needs only the address. Unfencing is local.
     pub(crate) async fn change_members(
         &self,
-        change: MemberChange,
+        request: impl Into<MembershipRequest>,
         deadline: Instant,
     ) -> Result<(), MembershipError> {
-        let running = || {
-            self.maybe_running().ok_or_else(|| MembershipError::Retryable(self.why_not_running()))
-        };
-        let force = matches!(change, MemberChange::ForceRemove(_));
-        let change = match change {
-            MemberChange::Unfence => return self.local().unfence(),
-            MemberChange::Remove(id) | MemberChange::ForceRemove(id) => PbChange::Remove(id),
-            MemberChange::Promote(id) => PbChange::Promote(id),
-            MemberChange::TransferLeader(to) => PbChange::TransferLeader(to.unwrap_or(0)),
-            MemberChange::Fault(node_id, silence) => {
-                let silence_ms = silence.map(|it| it.as_millis().try_into().unwrap_or(u64::MAX));
-                PbChange::Fault(Fault { node_id, silence_ms })
-            }
-            MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
-            MemberChange::Add { address } => {
-                PbChange::Join(running()?.members.invite(&address).await?)
-            }
-        };
-        let request = MembershipRequest { by_operator: true, force, ..change.into() };
-        running()?.members.change(request, deadline).await
+        let mut request = MembershipRequest { by_operator: true, ..request.into() };
+        if let Change::Unfence(_) = request.change {
+            return self.local().unfence();
+        }
+        let stopped = || MembershipError::Retryable(self.why_not_running());
+        let members = Arc::clone(&self.maybe_running().ok_or_else(stopped)?.members);
+        if let Change::Join(member) = &mut request.change {
+            *member = members.invite(&member.address).await?;
+        }
+        members.change(request, deadline).await
     }
 
     /// Gives the timeout of a request that began at `started` its cause.
@@ -154,16 +122,13 @@ impl Replica {
         if let Some(running) = self.maybe_running() {
             return Ok(running);
         }
-        let mut is_running = self.inner.is_running.subscribe();
+        let mut serving = self.inner.serving.subscribe();
         let limit = deadline.min(Instant::now() + START_WAIT);
         // `running` reports the outcome, also after a timeout.
-        let _elapsed =
-            tokio::time::timeout_at(limit, is_running.wait_for(|is_running| *is_running)).await;
+        drop(tokio::time::timeout_at(limit, serving.wait_for(Option::is_some)).await);
         self.running()
     }
-}
 
-impl Replica {
     /// Exports a state that includes every change acknowledged before the call.
     pub(crate) async fn export(&self, deadline: Instant) -> Result<SnapshotExport, Unavailable> {
         self.read(Consistency::Linearizable, deadline).await?;

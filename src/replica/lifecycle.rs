@@ -1,29 +1,16 @@
 //! Starts and stops a replica's Raft, and drains the replica before a shutdown or a removal.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::Replica;
-use super::running::Running;
 use crate::members::transfer::Cause;
 use crate::raft::Error;
 use crate::runtime::spawn;
 
 impl Replica {
-    /// Publishes the started Raft instance and wakes the waiting requests.
-    pub(super) fn set_running(&self, running: Running) {
-        *self.inner.running.write() = Some(Arc::new(running));
-        self.inner.is_running.send_replace(true);
-    }
-
-    /// Taken to start Raft, so that a shutdown never sees it half started.
-    pub(super) async fn lock_start(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.inner.start_lock.lock().await
-    }
-
     /// Runs a task until the replica stops. The task's result ends the process.
     pub(super) fn supervise(&self, task: impl Future<Output = Error> + Send + 'static) {
         let replica = self.clone();
@@ -33,14 +20,13 @@ impl Replica {
 
     /// Stops Raft and closes the log, while the process keeps running.
     pub(super) async fn stop_raft(&self) -> Result<(), Error> {
-        let Some(running) = self.running_or_stopping() else { return Ok(()) };
+        let mut started = self.inner.started.lock().await;
+        let Some(running) = &*started else { return Ok(()) };
         // This process must not reopen a disk that has failed.
         running.raft.status().failure.map(Error::Raft).map_or(Ok(()), Err)?;
-        self.inner.is_stopping_raft.store(true, Ordering::Relaxed);
-        self.inner.is_running.send_replace(false);
+        self.inner.serving.send_replace(None);
         running.shutdown().await?;
-        *self.inner.running.write() = None;
-        self.inner.is_stopping_raft.store(false, Ordering::Relaxed);
+        *started = None;
         Ok(())
     }
 
@@ -100,8 +86,7 @@ impl Replica {
         if let Some(task) = self.inner.supervisor.lock().take() {
             task.abort();
         }
-        let _guard = self.lock_start().await;
-        match self.running_or_stopping() {
+        match &*self.inner.started.lock().await {
             Some(running) => running.shutdown().await,
             None => Ok(()),
         }

@@ -20,7 +20,6 @@ pub(crate) mod status;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub(crate) use clients::MemberChange;
 pub(crate) use read::{Consistency, ReadResult};
 pub(crate) use service::Service;
 pub(crate) use status::ClusterStatus;
@@ -28,7 +27,7 @@ pub(crate) use status::ClusterStatus;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
@@ -50,16 +49,12 @@ struct Inner {
     local: LocalState,
     peer_table: Arc<PeerTable>,
     processes: Arc<ProcessTable>,
-    /// `None` until Raft has started, and while the replica is fenced or rejoining.
-    running: RwLock<Option<Arc<Running>>>,
-    /// Set while `stop_raft` shuts Raft down.
-    is_stopping_raft: AtomicBool,
-    /// Held while Raft is being started.
-    start_lock: tokio::sync::Mutex<()>,
+    /// The Raft instance that serves requests. `None` until it has started, and once it begins to stop.
+    serving: watch::Sender<Option<Arc<Running>>>,
+    /// The same instance, until it has stopped. Locked during its start, which a shutdown must not interrupt.
+    started: tokio::sync::Mutex<Option<Arc<Running>>>,
     /// The supervisor task.
     supervisor: Mutex<Option<AbortHandle>>,
-    /// Wakes the requests that wait for Raft to start.
-    is_running: watch::Sender<bool>,
     stopping: AtomicBool,
     /// When a graceful shutdown began, if Raft was running then.
     stopping_since: OnceLock<UnixNanos>,
@@ -75,11 +70,9 @@ impl Replica {
             local: LocalState::new(state, data_dir),
             peer_table: Arc::default(),
             processes: Arc::default(),
-            running: RwLock::default(),
-            is_stopping_raft: AtomicBool::new(false),
-            start_lock: tokio::sync::Mutex::default(),
+            serving: watch::Sender::new(None),
+            started: tokio::sync::Mutex::default(),
             supervisor: Mutex::default(),
-            is_running: watch::Sender::new(false),
             stopping: AtomicBool::new(false),
             stopping_since: OnceLock::new(),
             leaving_until: Mutex::default(),
@@ -112,13 +105,8 @@ impl Replica {
         self.inner.stopping_since.get().copied()
     }
 
-    /// The Raft instance, even while `stop_raft` shuts it down.
-    fn running_or_stopping(&self) -> Option<Arc<Running>> {
-        self.inner.running.read().clone()
-    }
-
     fn maybe_running(&self) -> Option<Arc<Running>> {
-        self.running_or_stopping().filter(|_| !self.inner.is_stopping_raft.load(Ordering::Relaxed))
+        self.inner.serving.borrow().clone()
     }
 
     /// The Raft instance, or the error that a client gets while there is none.

@@ -9,10 +9,9 @@ use tokio::task::JoinHandle;
 
 use crate::api::cluster::Failover;
 use crate::fencing::{NodeState, ProcessTable};
-use crate::health::{Collector, MemberView};
+use crate::health::Collector;
 use crate::limits::Limits;
 use crate::members::{CleanUp, FaultHook, LeaderTransfer, Members, autopilot, step_down};
-use crate::memory;
 use crate::pb::v1;
 use crate::peers::{PeerPool, PeerTable, Route, Timing, Transport};
 use crate::quorum::slots;
@@ -23,13 +22,13 @@ use crate::raft::{
 use crate::recovery::Recovered;
 use crate::runtime::{blocking, spawn};
 use crate::storage::{Identity, RaftLog};
-use crate::telemetry;
 use crate::telemetry::audit;
 use crate::time::clock::Clock;
 use crate::write::{
     Admission, AgreedTime, Capacities, Committer, DowngradeWindow, FormatSelector, Proposer,
     QuotaLookup, expiry, upkeep,
 };
+use crate::{memory, telemetry};
 
 /// The configuration of a running replica.
 #[derive(Clone)]
@@ -79,7 +78,7 @@ impl Running {
     ) -> Result<Running, Error> {
         let window =
             blocking::in_place(|| DowngradeWindow::read(&recovered, options.downgrade_window))?;
-        let state = recovered.state_store(recovered.log_store());
+        let state = recovered.state_store();
         let Recovered { identity, log, logged, snapshots, .. } = recovered;
         let request_timeout = options.limits.request_timeout;
         let peers = Arc::new(PeerPool::new(options.transport, route));
@@ -138,12 +137,9 @@ impl Running {
         let health = Collector {
             raft: raft.clone(),
             outcomes: proposer.outcomes.clone(),
-            members: MemberView {
-                observer: observer.clone(),
-                capacities,
-                policy: options.voters,
-                clock: time.clock.clone(),
-            },
+            capacities,
+            policy: options.voters,
+            clock: time.clock.clone(),
             observer,
             table,
             processes,
@@ -167,18 +163,6 @@ impl Running {
             last_failover: Mutex::default(),
             tasks,
         })
-    }
-
-    /// Whether part of the cluster's log is durable here. Entries in memory do not count: after a
-    /// power failure, peers would have joined a cluster that no replica holds.
-    pub(super) fn is_initialized(&self) -> bool {
-        self.log.durable_index().is_some() || self.raft.machine.last_applied().log_id.is_some()
-    }
-
-    /// The index of the last entry in the log or the applied state.
-    pub(super) fn last_index(&self) -> u64 {
-        let applied = self.raft.machine.last_applied().index();
-        self.log.last_index().max(applied).unwrap_or(0)
     }
 
     /// The highest index that is both durable here and known to be committed. Later entries may still
@@ -207,13 +191,15 @@ impl Running {
 
         let membership = status.members();
         let (applied_index, digest) = self.raft.machine.digest();
+        let applied = self.raft.machine.last_applied().index();
         let last_leader = self.raft.last_log().map(|id| id.leader_id);
         let history = self.raft.machine.history().merge(&state.metadata.memberships);
         v1::IdentifyResponse {
             cluster_id: self.identity.cluster.to_vec().into(),
-            initialized: self.is_initialized(),
+            // Entries in memory do not count: after a power failure, no replica would hold the cluster.
+            initialized: self.log.durable_index().is_some() || applied.is_some(),
             members: Some(convert::membership_to_pb(membership)),
-            history: history.to_pb(),
+            history: history.0,
             provisional: state.is_provisional(membership),
             leader_id: status.leader.unwrap_or(0),
             // Round up, so that the acknowledgement never looks newer than it is.
@@ -225,14 +211,14 @@ impl Running {
             unaudited: audit::forbids_changes(),
             clock_nanos: Some(self.time.clock.now().0),
             upgraded_at_nanos: self.formats.window.upgraded_at().map(|at| at.0),
-            last_log_index: self.last_index(),
+            last_log_index: self.log.last_index().max(applied).unwrap_or(0),
             last_log_term: last_leader.map(|it| it.term),
             last_log_leader: last_leader.map(|it| it.node_id),
             durable_index: self.durable_index(),
             applied_index,
             digest: digest.to_be_bytes().to_vec().into(),
-            agrees_with: table.agreeing().into_iter().collect(),
-            differs_from: table.differing().into_iter().collect(),
+            agrees_with: table.with_agreement(true).into_iter().collect(),
+            differs_from: table.with_agreement(false).into_iter().collect(),
             disk_short: !space.has_headroom(),
             cannot_follow: observer.follow_error(&status),
             fault: observer.own_faults(&status).next().map(i32::from),

@@ -208,30 +208,25 @@ impl Service {
         })
     }
 
-    fn check_node_id(&self, node: u64) -> Result<(), CallError> {
-        let identity = &self.replica.state().identity;
-        if node == identity.node {
-            return Ok(());
-        }
-        Err(CallError::Refused(format!(
-            "this address belongs to another replica, {}",
-            identity.name
-        )))
-    }
-
     pub(crate) async fn change_members(
         &self,
         route: Route,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, CallError> {
         // These two concern only this replica, and work while Raft is not running.
-        if let Some(Change::Unfence(node)) = request.change {
-            self.check_node_id(node)?;
-            return Ok(error::response(self.replica.local().unfence()));
-        }
-        if let Some(Change::Recover(v1::Recover { node_id, dry_run })) = request.change {
-            self.check_node_id(node_id)?;
-            return Ok(error::response(self.replica.local().recover(dry_run).await));
+        if let Some(Change::Unfence(node_id) | Change::Recover(v1::Recover { node_id, .. })) =
+            request.change
+        {
+            let (local, state) = (self.replica.local(), self.replica.state());
+            if node_id != state.identity.node {
+                let text =
+                    format!("this address belongs to another replica, {}", state.identity.name);
+                return Err(CallError::Refused(text));
+            }
+            return Ok(error::response(match request.change {
+                Some(Change::Recover(it)) => local.recover(it.dry_run).await,
+                _ => local.unfence(),
+            }));
         }
         // A joining replica does not know the node id of the member it calls.
         let running = self.admit_any(route)?;

@@ -79,21 +79,16 @@ impl Replica {
             }
             None => status::without_cluster(&self.state(), self.processes()),
         };
-        let notice = |reason: &str, text, remedy: &str| Issue {
-            reason: reason.to_owned(),
-            severity: "notice".to_owned(),
-            text,
-            remedy: remedy.to_owned(),
-        };
+
         status.notices.extend(self.kubernetes_error().map(|text| {
             let remedy = "check the release's Role, and the pod's network path to the API server";
-            notice("kubernetes_api", text, remedy)
+            Issue::notice("kubernetes_api", text, remedy)
         }));
         if self.state().options.host.as_ref().is_some_and(|it| it.falls_back()) {
             let text = "the peer port lets anyone in, because a replica has no TLS".to_owned();
             let remedy =
                 "give the peer secret to each member whose TLS is off or unknown, or remove it";
-            status.notices.push(notice("plaintext_peer", text, remedy));
+            status.notices.push(Issue::notice("plaintext_peer", text, remedy));
         }
         status
     }

@@ -158,14 +158,7 @@ fn stored_members(state: &NodeState, peers: &ProcessTable) -> Vec<MemberStatus> 
             reachable,
             fault: own_fault
                 .or_else(|| processes().all(|peer| peer.incarnation == 0).then_some(fault)),
-            evidence: None,
-            since: None,
-            detail: String::new(),
-            match_index: None,
-            lag: None,
-            applied: None,
-            version: String::new(),
-            tls_mode: String::new(),
+            ..MemberStatus::default()
         }
     });
     let mut members: Vec<_> = members.collect();

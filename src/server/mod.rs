@@ -376,7 +376,7 @@ fn replica_options(
     peer_port: u16,
     metrics: &Metrics,
     host: &Arc<Host>,
-) -> start::options::Options {
+) -> start::Options {
     let cluster = settings.cluster.as_ref();
     let timing = cluster.map_or(STANDALONE_TIMING, |_| Timing {
         heartbeat: settings.cluster_heartbeat_interval,
@@ -390,7 +390,7 @@ fn replica_options(
         after: settings.cluster_dead_member_timeout,
         voters_min: settings.cluster_voters_min,
     });
-    start::options::Options {
+    start::Options {
         storage: data_dir::Options {
             path: settings.storage_path.clone(),
             name,

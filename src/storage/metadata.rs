@@ -11,6 +11,7 @@ use super::data_dir::DataDir;
 use super::error::{Error, Subject};
 use super::identity::Identity;
 use super::leader_marks::{EntryId, LeaderMarks};
+use crate::pb::v1::MembershipSpan;
 
 const NAME: &str = "NOTES";
 const MAGIC: &[u8; 8] = b"QG-NOTES";
@@ -96,15 +97,6 @@ pub(crate) struct Fence {
     pub(crate) kind: FenceKind,
     /// The replica that caused the fence. Empty if an older version stored it.
     pub(crate) by: ReplicaRef,
-}
-
-/// A membership, and the committed log indexes at which it is known to be in effect.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct MembershipSpan {
-    /// Index of the log entry that holds the membership.
-    pub(crate) first: u64,
-    pub(crate) last: u64,
-    pub(crate) hash: u64,
 }
 
 /// When a version that supports log format `format` first used this disk.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use crate::group::Footprint;
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::memory;
-use crate::memory::Limit;
+use crate::memory::{self, Limit};
 use crate::peers::PeerTable;
 use crate::raft::Raft;
 
@@ -115,7 +114,8 @@ impl Capacities {
         /// Any replica has memory for a state of this size.
         const SMALL_STATE_BYTES: u64 = 4 << 20;
         let voters = self.smallest();
-        let is_known = learner == self.raft.me || self.table.batch_format_max(learner).is_some();
+        let is_known =
+            learner == self.raft.me || self.table.last(learner, |it| it.batch_format_max).is_some();
         if !is_known && voters.used() > SMALL_STATE_BYTES {
             return Some("it has not reported its memory limit".to_owned());
         }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use super::admission::{Admission, first_entry};
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::capacity::Capacities;
-use super::format::{FormatChoice, FormatSelector};
+use super::format::FormatSelector;
 use super::pending::PendingChange;
 use super::spans::BatchSpan;
 use super::time::AgreedTime;
@@ -78,7 +78,7 @@ impl Committer {
             waiting = without_expired(waiting, &detail);
             let leader = self.raft.leader();
             let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
-            if let FormatChoice::Older { format, why } = &choice {
+            if let Some((format, why)) = &choice {
                 for one in waiting.extract_if(.., |it| it.mutation.change.format() > *format) {
                     one.decide(Err(Unavailable::NotUpgraded(why.clone())));
                 }
@@ -95,8 +95,8 @@ impl Committer {
             for one in waiting.iter_mut().filter(|w| !w.forwarded || !is_remote) {
                 one.trace.start_attempt(&leader);
             }
-            let attempt = match choice.format() {
-                Some(format) => self.attempt(leader, format, &waiting, copies, deadline).await,
+            let attempt = match choice {
+                Some((format, _)) => self.attempt(leader, format, &waiting, copies, deadline).await,
                 None => self.retry_after_probe(waiting.len()),
             };
             if !attempt.detail.is_empty() {

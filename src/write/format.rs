@@ -39,28 +39,6 @@ pub(crate) struct FormatSelector {
     pub(crate) created_with: Option<BatchFormat>,
 }
 
-/// The format of the next entry.
-pub(crate) enum FormatChoice {
-    Newest,
-    /// The upgrade has not ended, for the reason `why`.
-    Older {
-        format: BatchFormat,
-        why: String,
-    },
-    /// Not known yet; retry shortly.
-    Undecided,
-}
-
-impl FormatChoice {
-    pub(crate) fn format(&self) -> Option<BatchFormat> {
-        match self {
-            FormatChoice::Newest => Some(BatchFormat::NEWEST),
-            FormatChoice::Older { format, .. } => Some(*format),
-            FormatChoice::Undecided => None,
-        }
-    }
-}
-
 /// Another member, and the newest format that it supports, as far as that is known.
 struct Peer {
     id: u64,
@@ -81,41 +59,43 @@ impl FormatSelector {
         FormatSelector { time, window, created_with }
     }
 
-    /// The format in which these changes can be written here, or sent to the leader.
+    /// The format in which these changes can be written here, or sent to the leader, and why it is not the
+    /// newest. `None`: not known yet; retry shortly.
     pub(crate) fn choose<'a>(
         &self,
         leader: &Leader,
         mut changes: impl Iterator<Item = &'a Change> + Clone,
-    ) -> FormatChoice {
+    ) -> Option<(BatchFormat, String)> {
+        let newest = Some((BatchFormat::NEWEST, String::new()));
         let AgreedTime { raft, table, .. } = &self.time;
         let written = raft.machine.newest_format();
         let format = BatchFormat::continuing(written);
         if format == BatchFormat::NEWEST {
-            return FormatChoice::Newest;
+            return newest;
         }
         let needs_newer = changes.clone().any(|change| change.format() > format);
         let phase = match leader {
-            Leader::Unknown => return FormatChoice::Newest,
-            Leader::Remote(peer) => match table.batch_format_max(peer.id) {
-                None if needs_newer => return FormatChoice::Undecided,
+            Leader::Unknown => return newest,
+            Leader::Remote(peer) => match table.last(peer.id, |it| it.batch_format_max) {
+                None if needs_newer => return None,
                 Some(known) if known < BatchFormat::NEWEST.number() => {
                     UpgradePhase::OlderMember(peer.name().to_owned())
                 }
-                _ => return FormatChoice::Newest,
+                _ => return newest,
             },
             // Wait: a first entry in an old format would put a new cluster through a full downgrade window.
             Leader::Local(_)
                 if (needs_newer || written.is_none())
                     && (!raft.is_current() || self.awaits_version_report()) =>
             {
-                return FormatChoice::Undecided;
+                return None;
             }
             Leader::Local(_) => self.status().phase,
         };
         let ends_window = matches!(phase, UpgradePhase::Window(_))
             && changes.any(|change| matches!(change, Change::Upgrade));
         let why = phase.reason().filter(|_| !ends_window);
-        why.map_or(FormatChoice::Newest, |why| FormatChoice::Older { format, why })
+        why.map(|why| (format, why)).or(newest)
     }
 
     /// The progress of the upgrade, as this replica sees it.
@@ -161,7 +141,7 @@ impl FormatSelector {
             .map(|(id, it)| Peer {
                 id: *id,
                 name: it.name.clone(),
-                format: table.batch_format_max(*id).filter(|format| {
+                format: table.last(*id, |it| it.batch_format_max).filter(|format| {
                     *format < BatchFormat::NEWEST.number() || table.report(*id).is_ok()
                 }),
             })

@@ -80,7 +80,8 @@ impl DowngradeWindow {
         time: &AgreedTime,
         peers: impl Iterator<Item = u64>,
     ) -> UpgradePhase {
-        let start = peers.map(|id| time.table.upgraded_at(id)).chain([self.upgraded_at()]);
+        let start = peers.map(|id| time.table.last(id, |it| it.upgraded_at_nanos)?.map(UnixNanos));
+        let start = start.chain([self.upgraded_at()]);
         let start = start.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
         match start.map(|start| start.plus(self.length)).zip(time.lower_bound()) {
             _ if self.length.is_zero() => UpgradePhase::Finished,
@@ -113,8 +114,9 @@ impl DowngradeWindow {
         let term = time.raft.status().term;
         // A replica that joins during the window does not extend it.
         let joined = || {
-            let joins = self.is_blank && !time.table.knows_of_format_below(format);
-            joins.then(|| time.table.latest_upgrade()).flatten()
+            let reports = time.table.all_last(|it| (it.batch_format_max, it.upgraded_at_nanos));
+            let joins = self.is_blank && reports.iter().all(|(newest, _)| *newest >= format);
+            reports.iter().filter_map(|(_, at)| *at).max().filter(|_| joins).map(UnixNanos)
         };
         let at = self.upgraded_at().or_else(|| {
             // Not before the last entry: a clock that is behind must not shorten the window.

@@ -13,7 +13,7 @@ use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::pairs;
 use crate::ctl::{Answer, DRY_RUN, Failure, table};
 use crate::pb::v1::{self, change_members_request::Change};
-use crate::recovery::offline::{OfflineReplica, ReadOnlyDataDir};
+use crate::recovery::offline::OfflineReplica;
 
 const WARNING: &str = "\
 WARNING: use this only if the cluster has permanently lost its quorum.
@@ -32,7 +32,7 @@ const UNCONFIRMED: &str = "nothing was changed: add --force-new-cluster to creat
 pub(in crate::ctl) fn recover(args: &Recover) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, "Reading the data directory");
     if args.dry_run {
-        let plan = render_plan(args, ReadOnlyDataDir::open(&args.storage_path)?.replica());
+        let plan = render_plan(args, &OfflineReplica::read_copy(&args.storage_path)?);
         return Ok(Answer::ok(if args.output.json {
             plan
         } else {
@@ -40,8 +40,8 @@ pub(in crate::ctl) fn recover(args: &Recover) -> Result<Answer, Failure> {
         }));
     }
     if !args.force_new_cluster {
-        let data_dir = ReadOnlyDataDir::open(&args.storage_path)?;
-        return Ok(Answer::with_notice(render_plan(args, data_dir.replica()), 2, UNCONFIRMED));
+        let replica = OfflineReplica::read_copy(&args.storage_path)?;
+        return Ok(Answer::with_notice(render_plan(args, &replica), 2, UNCONFIRMED));
     }
     let replica = OfflineReplica::read(&args.storage_path)?;
     let plan = render_plan(args, &replica);

@@ -131,8 +131,8 @@ async fn open(args: &Save, progress: &Progress) -> Result<Source, Failure> {
 
 async fn request(args: &Save) -> Result<Source, Failure> {
     if let Some(storage_path) = &args.storage_path {
-        let stopped = offline::ReadOnlyDataDir::open_stopped(storage_path)?;
-        return Ok(Source::Disk(stopped.replica().export().blocks));
+        let stopped = offline::OfflineReplica::read_copy(storage_path)?;
+        return Ok(Source::Disk(stopped.export().blocks));
     }
     let mut cluster = match Cluster::find(&args.remote.endpoints, args.remote.timeout).await {
         Err(Failure::NoCluster(why)) if args.stale => {

@@ -61,6 +61,11 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
+    /// The newest log format among the applied entries; `None`: no batch has been applied.
+    pub(crate) fn newest_format(&self) -> Option<BatchFormat> {
+        (self.applied_index > 0).then_some(self.format)
+    }
+
     /// The totals of an empty state.
     pub(crate) fn new(format: BatchFormat, hash_key: Option<HashKey>) -> Totals {
         Totals {

@@ -93,6 +93,10 @@ impl GroupStore {
         }
     }
 
+    pub(crate) fn totals(&self) -> &Totals {
+        &self.totals
+    }
+
     /// Estimates the memory of the state, without its caches.
     pub(crate) fn footprint(&self) -> Footprint {
         let Totals { memory, writer_memory, groups, family_items, .. } = self.totals;

@@ -106,7 +106,7 @@ impl View {
 
     /// The highest format of any applied batch; `None` before the first.
     pub(crate) fn newest_format(&self) -> Option<BatchFormat> {
-        (self.totals.applied_index > 0).then_some(self.totals.format)
+        self.totals.newest_format()
     }
 
     /// Whether a batch has replaced the initial hash key.

@@ -8,7 +8,9 @@ use crate::http::request::selection;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, RequestContext, SharedState};
-use crate::replica::MemberChange;
+use crate::members::MembershipRequest;
+use crate::pb::v1::change_members_request::Change;
+use crate::pb::v1::{Fault, Member};
 use crate::settings::parse_timeout;
 
 /// Adds the replica at `?address=` as a learner.
@@ -20,7 +22,8 @@ pub(crate) async fn add(
     ctx.caller.check_export().map_err(ApiError::Denied)?;
     let missing = || ApiError::Query("address is missing".to_owned());
     let address = query.text("address").map(str::to_owned).ok_or_else(missing);
-    submit(&state, &ctx, address.map(|address| MemberChange::Add { address })).await
+    let join = |address| Change::Join(Member { address, ..Member::default() });
+    submit(&state, &ctx, address.map(join)).await
 }
 
 pub(crate) async fn remove(
@@ -28,8 +31,8 @@ pub(crate) async fn remove(
     query: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
-    let remove =
-        if query.flag("force")? { MemberChange::ForceRemove } else { MemberChange::Remove };
+    let force = query.flag("force")?;
+    let remove = |id| MembershipRequest { force, ..Change::Remove(id).into() };
     submit(&state, &ctx, member(&state, &query).map(remove)).await
 }
 
@@ -39,7 +42,7 @@ pub(crate) async fn promote(
     query: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
-    submit(&state, &ctx, member(&state, &query).map(MemberChange::Promote)).await
+    submit(&state, &ctx, member(&state, &query).map(Change::Promote)).await
 }
 
 /// Makes a member exit without a handover, for a drill.
@@ -48,7 +51,8 @@ pub(crate) async fn crash(
     query: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
-    submit(&state, &ctx, member(&state, &query).map(|id| MemberChange::Fault(id, None))).await
+    let fault = |node_id| Change::Fault(Fault { node_id, silence_ms: None });
+    submit(&state, &ctx, member(&state, &query).map(fault)).await
 }
 
 /// Makes a member silent for `?duration=`, for a drill.
@@ -59,7 +63,9 @@ pub(crate) async fn silence(
 ) -> ApiResult<Reply> {
     let time = parse_timeout(query.text("duration").unwrap_or_default());
     let time = time.map_err(|why| ApiError::Query(format!("duration: {why}")))?;
-    submit(&state, &ctx, member(&state, &query).map(|id| MemberChange::Fault(id, Some(time)))).await
+    let silence_ms = Some(time.as_millis().try_into().unwrap_or(u64::MAX));
+    let fault = |node_id| Change::Fault(Fault { node_id, silence_ms });
+    submit(&state, &ctx, member(&state, &query).map(fault)).await
 }
 
 /// Transfers leadership to `?member=`, or else to a voter that the leader chooses.
@@ -68,8 +74,8 @@ pub(crate) async fn transfer(
     query: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
-    let target = query.text("member").map(|_| member(&state, &query)).transpose();
-    submit(&state, &ctx, target.map(MemberChange::TransferLeader)).await
+    let target = query.text("member").map_or(Ok(0), |_| member(&state, &query));
+    submit(&state, &ctx, target.map(Change::TransferLeader)).await
 }
 
 /// `ctl upgrade finish`: ends the period after an upgrade in which a rollback still works.
@@ -77,19 +83,19 @@ pub(crate) async fn finish_upgrade(
     State(state): SharedState,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
-    submit(&state, &ctx, Ok(MemberChange::FinishUpgrade)).await
+    submit(&state, &ctx, Ok(Change::FinishUpgrade(true))).await
 }
 
 /// `ctl unfence`: lets this replica run Raft again after it was stopped to prevent a split brain.
 pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
-    submit(&state, &ctx, Ok(MemberChange::Unfence)).await
+    submit(&state, &ctx, Ok(Change::Unfence(0))).await
 }
 
 /// Submits the change. Rejects `dry_run`, which these routes do not support.
 async fn submit(
     state: &AppState,
     ctx: &RequestContext,
-    change: ApiResult<MemberChange>,
+    change: ApiResult<impl Into<MembershipRequest>>,
 ) -> ApiResult<Reply> {
     selection::reject_dry_run(ctx.query())?;
     let changed = state.replica.change_members(change?, ctx.write_deadline()).await;

@@ -92,6 +92,10 @@ impl Voter {
             request = TransferLeaderRequest::new(from, *request.to_node_id(), None);
         }
         let response = self.raft.inner.handle_transfer_leader(request).await;
-        Ok(convert::transfer_reply_to_pb(&response.map_err(CallError::failed)?))
+        let refused = response.map_err(CallError::failed)?.err().map(|why| why.to_string());
+        Ok(v1::TransferLeaderResponse {
+            refused: refused.unwrap_or_default(),
+            ..Default::default()
+        })
     }
 }

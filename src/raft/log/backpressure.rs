@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::memory;
-use crate::memory::Lease;
+use crate::memory::{self, Lease};
 use crate::runtime::blocking;
 use crate::storage::RaftLog;
 
@@ -18,6 +17,8 @@ fn waiting_bytes_max() -> usize {
 
 /// The same limit as a number of appends.
 pub(crate) const WAITING_APPENDS_MAX: usize = 4096;
+/// How many copies of an entry the log and the network may hold at once.
+const COPIES: u64 = 6;
 /// How often the backlog is checked.
 const INTERVAL: Duration = Duration::from_millis(5);
 
@@ -48,6 +49,6 @@ impl Unacknowledged {
 
 /// Makes room for the copies of a large entry that the log and the network need.
 pub(crate) async fn make_room(bytes: usize) -> Option<Lease> {
-    let copies = Some(6 * bytes as u64).filter(|it| *it > memory::limit().reserve() / 8)?;
+    let copies = Some(COPIES * bytes as u64).filter(|it| *it > memory::limit().reserve() / 8)?;
     blocking::spawn_blocking(move || memory::make_room(copies)).await.ok()
 }

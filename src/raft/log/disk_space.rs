@@ -110,38 +110,25 @@ impl DiskSpace {
         is_quorum_full: bool,
     ) -> Result<Option<Reservation>, Unavailable> {
         match mutation.change {
-            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. } => {
-                match self.try_reserve(mutation.encoded_len() as u64)? {
-                    reservation if is_quorum_full => {
-                        reservation.cancel();
-                        Err(Unavailable::DiskFull { free: 0, needed: 0 })
-                    }
-                    reservation => Ok(Some(reservation)),
-                }
+            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. } if is_quorum_full => {
+                self.check().and(Err(Unavailable::DiskFull { free: 0, needed: 0 }))
             }
-            Change::Delete { .. }
-            | Change::Wipe
-            | Change::DeleteSelected(_)
-            | Change::DeleteGroups(_)
-            | Change::Upgrade
-            | Change::AnnounceHashKey(_)
-            | Change::JobLimits(_)
-            | Change::EvictWriters { .. }
-            | Change::Expire { .. } => Ok(None),
+            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. } => {
+                self.try_reserve(mutation.encoded_len() as u64).map(Some)
+            }
+            _ => Ok(None),
         }
     }
 
     /// Reserves `bytes`, if that leaves the reserve untouched.
     pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64) -> Result<Reservation, Unavailable> {
         let others = self.reserved.fetch_add(bytes, Ordering::Relaxed);
-        let reservation = Reservation { space: Arc::clone(self), bytes };
-        match self.check_free(self.reserve.saturating_add(others).saturating_add(bytes)) {
-            Ok(()) => Ok(reservation),
-            Err(err) => {
-                reservation.cancel();
-                Err(err)
-            }
+        if let Err(err) = self.check_free(self.reserve.saturating_add(others).saturating_add(bytes))
+        {
+            self.reserved.fetch_sub(bytes, Ordering::Relaxed);
+            return Err(err);
         }
+        Ok(Reservation { space: Arc::clone(self), bytes })
     }
 
     /// Fails if fewer than `needed` bytes are free, unless a zero reserve disables the check.
@@ -149,14 +136,6 @@ impl DiskSpace {
         let free = self.free.load(Ordering::Relaxed);
         let is_full = self.reserve > 0 && free < needed;
         if is_full { Err(Unavailable::DiskFull { free, needed }) } else { Ok(()) }
-    }
-}
-
-impl Reservation {
-    /// Releases the reservation unused.
-    fn cancel(mut self) {
-        self.space.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
-        self.bytes = 0;
     }
 }
 

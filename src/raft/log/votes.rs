@@ -76,9 +76,9 @@ impl Votes {
         let start = Instant::now();
         self.write.send_replace(Write::Pending(vote));
         write.await?;
-        self.write.send_replace(Write::Done(
-            Instant::now() + (start.elapsed() * 5 / 4).min(DISK_TIMEOUT / 2),
-        ));
+        // Allow the other disks a quarter more time, but never mistake a stall for an election.
+        let allowance = (start.elapsed() * 5 / 4).min(DISK_TIMEOUT / 2);
+        self.write.send_replace(Write::Done(Instant::now() + allowance));
         Ok(())
     }
 }

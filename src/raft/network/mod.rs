@@ -309,6 +309,11 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         let pb = convert::transfer_to_pb(&request);
         let response = self.request(Lane::Control, |peer| peer.transfer_leader(call, pb)).await;
         let response = response.map_err(|err| rpc_error(err, RPCTypes::TransferLeader, call))?;
-        Ok(convert::transfer_reply_from_pb(&response, &request))
+        // openraft only logs the result.
+        if response.refused.is_empty() {
+            Ok(Ok(()))
+        } else {
+            Err(protocol_error(&response.refused))
+        }
     }
 }

@@ -2,12 +2,11 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use tokio::sync::mpsc;
 
 use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
 use crate::pb::v1;
@@ -15,11 +14,8 @@ use crate::peers::{CallError, RequestStream};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::types::{Vote, convert};
-use crate::runtime::{blocking, spawn};
+use crate::runtime::blocking;
 use crate::storage::Snapshots;
-
-/// Chunks read ahead of the network.
-const CHUNKS_AHEAD: usize = 4;
 
 /// The extra timeout for transferring `bytes` at the slowest tolerated rate.
 pub(crate) fn transfer_time(bytes: u64) -> Duration {
@@ -28,49 +24,26 @@ pub(crate) fn transfer_time(bytes: u64) -> Duration {
 
 /// Streams a snapshot file. A read error ends the stream early, which the receiver detects.
 pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> RequestStream<v1::SnapshotChunk> {
-    let (sender, mut receiver) = mpsc::channel(CHUNKS_AHEAD);
-    let file = SnapshotData::clone(file);
     let header = v1::SnapshotHeader { vote: Some(convert::vote_to_pb(&vote)), bytes: file.bytes };
-    // The task ends at the end of the file, on an error, or when the receiver is dropped.
-    spawn(async move {
-        if let Err(err) = read_chunks(&file, header, &sender).await {
-            tracing::warn!(
-                path = %file.path.display(),
-                err = %err,
-                "cannot send a snapshot: reading it failed; check the disk if this repeats"
-            );
-        }
+    let start = (Some(header), file.path.clone(), None);
+    let chunks = stream::unfold(start, async |(header, path, open): (Option<_>, PathBuf, _)| {
+        let to_read = path.clone();
+        let read = blocking::spawn_blocking(move || read_chunk(&to_read, open)).await.flatten();
+        let (file, chunk) = read.inspect_err(|err| {
+            tracing::warn!(path = %path.display(), %err, "cannot send a snapshot: reading it failed; check the disk if this repeats");
+        }).ok()?;
+        (!chunk.data.is_empty())
+            .then(|| (v1::SnapshotChunk { header, ..chunk }, (None, path, Some(file))))
     });
-    stream::poll_fn(move |cx| receiver.poll_recv(cx)).boxed()
+    chunks.boxed()
 }
 
-async fn read_chunks(
-    snapshot: &SnapshotData,
-    header: v1::SnapshotHeader,
-    sender: &mpsc::Sender<v1::SnapshotChunk>,
-) -> io::Result<()> {
-    let path = snapshot.path.clone();
-    let mut header = Some(header);
-    let mut file = blocking::spawn_blocking(move || File::open(path)).await??;
-    loop {
-        let (data, crc32);
-        (file, data, crc32) = blocking::spawn_blocking(move || read_chunk(file)).await??;
-        if data.is_empty() && header.is_none() {
-            return Ok(());
-        }
-        let chunk = v1::SnapshotChunk { header: header.take(), data, crc32 };
-        if sender.send(chunk).await.is_err() {
-            return Ok(());
-        }
-    }
-}
-
-/// Reads the next chunk, which is empty at the end of the file, and computes its checksum.
-fn read_chunk(mut file: File) -> io::Result<(File, Bytes, u32)> {
+/// Reads the next chunk, which is empty at the end. The file stays open, because it may be deleted meanwhile.
+fn read_chunk(path: &Path, open: Option<File>) -> io::Result<(File, v1::SnapshotChunk)> {
+    let mut file = open.map_or_else(|| File::open(path), Ok)?;
     let mut data = Vec::with_capacity(SNAPSHOT_CHUNK_BYTES);
     (&mut file).take(SNAPSHOT_CHUNK_BYTES as u64).read_to_end(&mut data)?;
-    let crc32 = crc32fast::hash(&data);
-    Ok((file, Bytes::from(data), crc32))
+    Ok((file, v1::SnapshotChunk { header: None, crc32: crc32fast::hash(&data), data: data.into() }))
 }
 
 /// Receives a snapshot file and stores it durably once complete.

@@ -9,8 +9,7 @@ use tokio::sync::mpsc;
 
 use super::last_applied::LastApplied;
 use crate::group::View;
-use crate::memory;
-use crate::memory::Use;
+use crate::memory::{self, Use};
 use crate::storage::encode_snapshot;
 
 /// Snapshot blocks that are encoded ahead of the network.
@@ -40,7 +39,7 @@ impl SnapshotExport {
         // The task ends at the end of the file, or when the receiver is dropped.
         tokio::task::spawn_blocking(move || {
             let out = ChannelWriter { sender, patience: PATIENCE };
-            let meta = last_applied.encode_with_cluster(cluster);
+            let meta = last_applied.encode(&cluster);
             let items = view.items().map(|item| item.encode());
             match encode_snapshot(out, (index, term), &meta, items) {
                 Ok(()) => tracing::info!(index, "snapshot exported"),

@@ -7,9 +7,8 @@ use std::hash::Hasher as _;
 
 use siphasher::sip::SipHasher13;
 
-use crate::pb::v1;
+use crate::pb::v1::MembershipSpan;
 use crate::raft::types::Membership;
-use crate::storage::MembershipSpan;
 
 /// How many memberships are kept.
 const SPANS_MAX: usize = 64;
@@ -63,24 +62,6 @@ impl History {
         };
         self.0.iter().any(|mine| other.0.iter().any(|theirs| conflict(mine, theirs)))
     }
-
-    pub(crate) fn to_pb(&self) -> Vec<v1::MembershipSpan> {
-        let span = |&MembershipSpan { first, last, hash }| v1::MembershipSpan {
-            first_index: first,
-            last_index: last,
-            hash,
-        };
-        self.0.iter().map(span).collect()
-    }
-
-    pub(crate) fn from_pb(pb: &[v1::MembershipSpan]) -> History {
-        let span = |pb: &v1::MembershipSpan| MembershipSpan {
-            first: pb.first_index,
-            last: pb.last_index,
-            hash: pb.hash,
-        };
-        History(pb.iter().take(SPANS_MAX).map(span).collect())
-    }
 }
 
 /// Hashes node ids, addresses and voters: only the fields that every version stores.
@@ -131,7 +112,6 @@ mod tests {
             (log(&[(90, 119, "a"), (120, 130, "d")]), false),
             (log(&[(0, 5, "a"), (90, 95, "a")]), false),
         ] {
-            let other = History::from_pb(&other.to_pb());
             assert_eq!(clone.diverges_from(&other), diverges, "{other:?}");
             assert_eq!(other.diverges_from(&clone), diverges, "{other:?}");
         }

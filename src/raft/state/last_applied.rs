@@ -16,28 +16,20 @@ pub(crate) struct LastApplied {
 }
 
 impl LastApplied {
-    pub(super) fn encode(&self) -> Bytes {
-        self.encode_with(Bytes::new())
-    }
-
-    /// Like [`LastApplied::encode`], plus the cluster id, so that a snapshot file identifies its cluster.
-    pub(crate) fn encode_with_cluster(&self, cluster: [u8; 16]) -> Bytes {
-        self.encode_with(Bytes::copy_from_slice(&cluster))
-    }
-
-    fn encode_with(&self, cluster_id: Bytes) -> Bytes {
+    /// A snapshot file has the id of its `cluster`, and the state database has none.
+    pub(crate) fn encode(&self, cluster: &[u8]) -> Bytes {
         let pb = v1::LastApplied {
             log_id: self.log_id.as_ref().map(convert::log_id_to_pb),
             membership: Some(v1::StoredMembership {
                 log_id: self.membership.log_id().as_ref().map(convert::log_id_to_pb),
                 membership: Some(convert::membership_to_pb(self.membership.membership())),
             }),
-            cluster_id,
+            cluster_id: Bytes::copy_from_slice(cluster),
         };
         pb.encode_to_vec().into()
     }
 
-    /// The cluster id that [`LastApplied::encode_with_cluster`] stored.
+    /// The cluster id that [`LastApplied::encode`] stored.
     pub(crate) fn decode_cluster(bytes: &[u8]) -> Option<[u8; 16]> {
         v1::LastApplied::decode(bytes).ok()?.cluster_id.as_ref().try_into().ok()
     }

@@ -4,7 +4,6 @@
 //! the state before it.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -23,14 +22,13 @@ use crate::group::{
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
-use crate::memory;
 use crate::os::allocator;
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership, entry_id};
 use crate::runtime::random::random;
 use crate::runtime::{blocking, watch};
 use crate::storage::LeaderMarks;
-use crate::telemetry;
 use crate::time::clock::{Clock, UnixNanos};
+use crate::{memory, telemetry};
 
 const HAS_STORE: &str = "Raft stops if a snapshot fails to load";
 
@@ -42,13 +40,28 @@ pub(crate) struct Machine {
     pub(crate) rehash: Rehash,
     /// Publishes the applied index.
     applied: watch::Sender<Option<u64>>,
-    /// The newest log format in the state, or 0. This and the next three fields mirror the state, for
-    /// readers that must not wait while an entry is applied.
-    newest_format: AtomicU32,
-    has_hash_key: AtomicBool,
-    next_deadline: AtomicI64,
-    footprint: Mutex<Footprint>,
+    summary: Mutex<Summary>,
     metrics: telemetry::Metrics,
+}
+
+/// What readers need of the store, without waiting while an entry is applied.
+struct Summary {
+    footprint: Footprint,
+    newest_format: Option<BatchFormat>,
+    has_hash_key: bool,
+    next_deadline: Option<UnixNanos>,
+}
+
+impl Summary {
+    /// Also tells the memory budget the size of the store.
+    fn measure(store: &GroupStore) -> Summary {
+        let footprint @ Footprint { groups, window, deletion, largest_write, .. } =
+            store.footprint();
+        memory::set_state(groups + window, deletion + largest_write + footprint.further_copy());
+        let totals = store.totals();
+        let (newest_format, has_hash_key) = (totals.newest_format(), totals.hash_key.is_some());
+        Summary { footprint, newest_format, has_hash_key, next_deadline: store.next_deadline() }
+    }
 }
 
 struct State {
@@ -135,39 +148,18 @@ impl Machine {
         last_applied: LastApplied,
         metrics: telemetry::Metrics,
     ) -> Self {
-        let (applied, _) = watch::channel(last_applied.index());
-        let (view, footprint) = (store.view(), store.footprint());
-        let machine = Machine {
-            next_deadline: AtomicI64::new(next_deadline(&store)),
+        Machine {
+            applied: watch::Sender::new(last_applied.index()),
+            summary: Mutex::new(Summary::measure(&store)),
             state: Mutex::new(State::new(store, last_applied)),
             store_lent: Mutex::default(),
-            footprint: Mutex::default(),
             rehash: Rehash::default(),
-            applied,
-            newest_format: AtomicU32::new(0),
-            has_hash_key: AtomicBool::new(false),
             metrics,
-        };
-        machine.record_format(&view);
-        machine.record_footprint(footprint);
-        machine
-    }
-
-    /// Updates the `newest_format` and `has_hash_key` mirrors from `view`.
-    fn record_format(&self, view: &View) {
-        let format = view.newest_format().map_or(0, BatchFormat::number);
-        self.newest_format.store(format, Ordering::Relaxed);
-        self.has_hash_key.store(view.has_hash_key(), Ordering::Relaxed);
-    }
-
-    fn record_footprint(&self, footprint: Footprint) {
-        *self.footprint.lock() = footprint;
-        let Footprint { groups, window, deletion, largest_write, .. } = footprint;
-        memory::set_state(groups + window, deletion + largest_write + footprint.further_copy());
+        }
     }
 
     pub(crate) fn footprint(&self) -> Footprint {
-        *self.footprint.lock()
+        self.summary.lock().footprint
     }
 
     /// Frees the lists of deleted groups.
@@ -277,11 +269,7 @@ impl Machine {
         outcomes: Vec<Outcome>,
     ) -> Reply {
         let store = state.store.get_mut().expect(HAS_STORE);
-        self.record_footprint(store.footprint());
-        if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
-            self.record_format(&store.view());
-        }
-        self.next_deadline.store(next_deadline(store), Ordering::Relaxed);
+        *self.summary.lock() = Summary::measure(store);
         let EntryReport { removals, repeats, remarks } = store.take_report();
         for Removal { id, cause, keys } in &removals {
             match cause {
@@ -322,7 +310,7 @@ impl Machine {
 
     /// The earliest expiry time of any group.
     pub(crate) fn next_deadline(&self) -> Option<UnixNanos> {
-        Some(self.next_deadline.load(Ordering::Relaxed)).filter(|at| *at < i64::MAX).map(UnixNanos)
+        self.summary.lock().next_deadline
     }
 
     /// The groups removed by a deletion by selector, if this replica applied it recently.
@@ -332,12 +320,12 @@ impl Machine {
 
     /// The newest log format among the applied entries; `None`: no batch has been applied.
     pub(crate) fn newest_format(&self) -> Option<BatchFormat> {
-        BatchFormat::of_number(self.newest_format.load(Ordering::Relaxed))
+        self.summary.lock().newest_format
     }
 
     /// Whether the state's hashes have a key that clients do not know.
     pub(crate) fn has_hash_key(&self) -> bool {
-        self.has_hash_key.load(Ordering::Relaxed)
+        self.summary.lock().has_hash_key
     }
 
     /// Subscribes to the applied index.
@@ -400,18 +388,11 @@ impl Machine {
         drop(old);
         allocator::trim();
         let (store, index) = (load()?, last_applied.index());
-        self.record_format(&store.view());
-        self.record_footprint(store.footprint());
-        self.next_deadline.store(next_deadline(&store), Ordering::Relaxed);
+        *self.summary.lock() = Summary::measure(&store);
         *self.lock() = State::new(store, last_applied);
         self.applied.send_replace(index);
         Ok(())
     }
-}
-
-/// The earliest expiry time in Unix nanoseconds, or `i64::MAX` if no group expires.
-fn next_deadline(store: &GroupStore) -> i64 {
-    store.next_deadline().map_or(i64::MAX, |at| at.0)
 }
 
 /// Decodes the batch of the log entry at `index`.

@@ -4,10 +4,9 @@ use std::iter::Peekable;
 
 use super::last_applied::LastApplied;
 use crate::group::View;
-use crate::memory;
 use crate::memory::{Lease, Limit, Use};
-use crate::storage;
 use crate::storage::StateDb;
+use crate::{memory, storage};
 
 /// The database key of the last applied log position.
 pub(crate) const LAST_APPLIED_KEY: &[u8] = b"position";
@@ -91,7 +90,7 @@ impl<I: Iterator<Item = storage::Change>> Pieces<I> {
         Pieces {
             changes: changes.peekable(),
             is_first: true,
-            position: Some(last_applied.encode().into()),
+            position: Some(last_applied.encode(&[]).into()),
         }
     }
 
@@ -145,7 +144,7 @@ mod tests {
                 }
                 assert_eq!(db.contains_key(LAST_APPLIED_KEY), at == last);
             }
-            assert_eq!(db.remove(LAST_APPLIED_KEY).unwrap(), LastApplied::default().encode());
+            assert_eq!(db.remove(LAST_APPLIED_KEY).unwrap(), LastApplied::default().encode(&[]));
             assert!(db.into_iter().map(|(key, value)| (key, Some(value))).eq(items));
         }
     }

@@ -3,8 +3,7 @@
 use super::machine::Machine;
 use crate::group::change::{Batch, Change, Mutation};
 use crate::group::{BatchHeader, Forecast, Size};
-use crate::memory;
-use crate::memory::{Lease, Limit};
+use crate::memory::{self, Lease, Limit};
 use crate::runtime::blocking;
 
 impl Machine {

@@ -1,23 +1,20 @@
 //! Snapshots of the applied state: written from an immutable view, off the apply path.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::last_applied::LastApplied;
 use crate::group::{GroupStore, Restore, View};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
-use crate::memory;
 use crate::raft::types::{SnapshotMeta, TypeConfig};
-use crate::storage;
 use crate::storage::{SnapshotFile, Snapshots as SnapshotDir};
-use crate::time::clock::UnixNanos;
+use crate::{memory, storage};
 
 /// A complete, verified snapshot file.
 pub(crate) type SnapshotData = Arc<SnapshotFile>;
@@ -93,7 +90,7 @@ impl Snapshots {
         view: &View,
         last_applied: &LastApplied,
     ) -> io::Result<SnapshotData> {
-        let meta = last_applied.encode_with_cluster(self.cluster);
+        let meta = last_applied.encode(&self.cluster);
         fault_injection::at(FailPoint::SnapshotBuild)?;
         let items = view.items().map(|item| item.encode());
         let written = self.directory.write(last_applied.index_and_term(), meta, items);
@@ -118,7 +115,10 @@ impl Snapshots {
         *self.retry_at.lock() = Some(Instant::now() + RETRY_PAUSE);
         match self.newest() {
             Some(file) => describe(file),
-            None => Ok(openraft::Snapshot { meta: SnapshotMeta::default(), snapshot: no_file() }),
+            // openraft needs a file even for "no snapshot", and never reads it.
+            None => {
+                Ok(openraft::Snapshot { meta: SnapshotMeta::default(), snapshot: Arc::default() })
+            }
         }
     }
 
@@ -143,14 +143,6 @@ impl Snapshots {
             tracing::warn!(err = %err, "cannot remove obsolete snapshots; will retry");
         }
     }
-}
-
-/// A placeholder: openraft needs a file even for "no snapshot", and never reads it.
-fn no_file() -> SnapshotData {
-    let meta = Bytes::new();
-    let path = PathBuf::new();
-    let created = UnixNanos::default();
-    Arc::new(SnapshotFile { index: 0, term: 0, meta, path, bytes: 0, created })
 }
 
 /// Removes a corrupt snapshot that nothing depends on any more.

@@ -17,10 +17,10 @@ use super::machine::Machine;
 use super::pieces::{PIECE_BYTES, WriteError, write_all, write_changes};
 use super::snapshots::Snapshots;
 use crate::instrument::fault_injection::{self, Bug};
-use crate::memory;
 use crate::memory::Limit;
-use crate::storage;
+use crate::raft::error::Error;
 use crate::storage::{DataDir, StateDb};
+use crate::{memory, storage};
 
 /// How long changes are collected before they are written: at least, and at most.
 const INTERVAL_MIN: Duration = Duration::from_millis(500);
@@ -71,7 +71,7 @@ impl StateWriter {
         machine: Arc<Machine>,
         snapshots: Arc<Snapshots>,
         disk_free_min: u64,
-    ) -> std::io::Result<StateWriter> {
+    ) -> Result<StateWriter, Error> {
         data_dir.create_ballast();
         let (commands, incoming) = sync_channel(COMMANDS_MAX);
         let up = Arc::new(AtomicBool::new(db.is_some()));
@@ -93,7 +93,11 @@ impl StateWriter {
         };
         let is_obsolete = Arc::clone(&thread.is_obsolete);
         let builder = std::thread::Builder::new().name("state-db".to_owned());
-        let handle = builder.spawn(move || thread.run(&incoming))?;
+        let handle = builder.spawn(move || thread.run(&incoming)).map_err(|err| {
+            Error::Failed(format!(
+                "cannot start a thread: {err}; check the limits on processes and memory"
+            ))
+        })?;
         Ok(StateWriter { commands, up, is_obsolete, thread: Arc::new(Mutex::new(Some(handle))) })
     }
 

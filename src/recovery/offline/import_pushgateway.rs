@@ -7,12 +7,11 @@ use super::file_kind::FileKind;
 use super::rebuild::InitialState;
 use crate::group::change::{Batch, Mutation};
 use crate::group::{BatchHeader, GroupStore, PushRules, RequestId, StateLimits};
-use crate::persistence;
 use crate::persistence::Contents;
 use crate::raft::log_id;
 use crate::storage::{Identity, LeaderMarks, Lineage};
-use crate::telemetry;
 use crate::time::clock::Clock;
+use crate::{persistence, telemetry};
 
 /// The Raft term assigned to the imported changes.
 const TERM: u64 = 1;

@@ -10,7 +10,6 @@ mod file_kind;
 mod import_pushgateway;
 mod owner;
 mod pipe;
-mod read_only;
 mod rebuild;
 mod recover;
 mod snapshot;
@@ -21,7 +20,6 @@ mod tests;
 
 pub(crate) use error::Error;
 pub(crate) use file_kind::is_pushgateway_file;
-pub(crate) use read_only::ReadOnlyDataDir;
 pub(crate) use recover::OfflineReplica;
 pub(crate) use snapshot::{
     InspectedSnapshot, RestoreOptions, cluster_of, import_persistence_file, inspect, is_used,

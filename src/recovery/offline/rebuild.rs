@@ -30,15 +30,6 @@ pub(super) struct InitialState {
     pub(super) leader_marks: LeaderMarks,
 }
 
-/// What to do with the existing content of the data directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ExistingData {
-    /// The directory holds no data.
-    None,
-    /// The data is moved to a `set-aside-N` subdirectory.
-    SetAside,
-}
-
 /// An identity with a new cluster id and a new node id.
 pub(super) fn new_identity(name: &str) -> Identity {
     Identity { cluster: random(), ..data_dir::new_identity(name) }
@@ -47,16 +38,13 @@ pub(super) fn new_identity(name: &str) -> Identity {
 /// Fills the data directory so that its replica is the only voter of a new cluster.
 pub(super) fn rebuild(
     data_dir: &DataDir,
-    old: ExistingData,
+    sets_aside: bool,
     identity: Identity,
     start: InitialState,
 ) -> Result<NewReplica, Error> {
     let new = data_dir.create_staging()?;
     let summary = write(&new, &identity, start)?;
-    let set_aside = match old {
-        ExistingData::None => None,
-        ExistingData::SetAside => Some(data_dir.set_aside()?),
-    };
+    let set_aside = sets_aside.then(|| data_dir.set_aside()).transpose()?;
     data_dir.commit_staging(new).map_err(|mut err| {
         if let Some(old) = &set_aside {
             err.detail = format!("{} (the old data is in {})", err.detail, old.display());

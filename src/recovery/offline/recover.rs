@@ -1,11 +1,12 @@
 //! Disaster recovery: reads one surviving disk, and forces a new cluster from it.
 
+use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::error::Error;
 use super::owner::ChownGuard;
-use super::rebuild::{ExistingData, InitialState, new_identity, rebuild, write};
+use super::rebuild::{InitialState, new_identity, rebuild, write};
 use super::snapshot::clusters_of;
 use super::summary::{NewReplica, StateSummary};
 use crate::group::{Restore, View};
@@ -13,8 +14,10 @@ use crate::raft::{
     Error as ReplicaError, LogId, Machine, SnapshotExport, convert, entry_id, known_committed,
 };
 use crate::recovery::content::{Checkpoint, DiskContent};
-use crate::recovery::recovered::for_each_record;
-use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, Options as LogOptions, RaftLog};
+use crate::recovery::recovered::apply_log;
+use crate::storage::{
+    DataDir, Identity, Kind, Lineage, NO_CLUSTER, Options as LogOptions, TempCopy, lock_shared,
+};
 use crate::telemetry::Metrics;
 
 /// A stopped replica's verified data, with its entire log applied.
@@ -28,6 +31,8 @@ pub(crate) struct OfflineReplica {
     pub(crate) term: u64,
     machine: Machine,
     applied: LogId,
+    /// After [`OfflineReplica::read_copy`], it keeps a replica from starting on the original.
+    _lock: Option<File>,
 }
 
 impl OfflineReplica {
@@ -37,6 +42,22 @@ impl OfflineReplica {
         check_is_dir(path)?;
         let _owner = ChownGuard::new(path);
         OfflineReplica::read_locked(Arc::new(DataDir::lock(path)?))
+    }
+
+    /// Like [`OfflineReplica::read`], but reads a scratch copy, so it also works on a read-only disk.
+    pub(crate) fn read_copy(path: &Path) -> Result<OfflineReplica, Error> {
+        check_is_dir(path)?;
+        let lock = lock_shared(path).map_err(|err| match err.kind {
+            Kind::InUse => Error::InUse { path: path.to_path_buf() },
+            _ => err.into(),
+        })?;
+        let copy = TempCopy::create(path)?;
+        let replica = OfflineReplica::read(copy.path()).map_err(|err| {
+            Error::InCopy(
+                err.to_string().replace(&*copy.path().to_string_lossy(), &path.to_string_lossy()),
+            )
+        })?;
+        Ok(OfflineReplica { _lock: lock, ..replica })
     }
 
     /// Like [`OfflineReplica::read`], for a directory that this process has locked and is not using.
@@ -58,27 +79,30 @@ impl OfflineReplica {
         let log_continues = content.log_continues();
         let DiskContent { log, checkpoint: Checkpoint { store, last_applied }, .. } = content;
         let machine = Machine::new(store, last_applied, Metrics::new());
-        let term = vote_term(&log)?;
+        let vote = log.vote().map(|bytes| convert::decode_vote(&bytes)).transpose();
+        let vote = vote.map_err(|source| ReplicaError::Decode { what: "the log", source })?;
+        let term = vote.map_or(0, |vote| vote.leader_id.term);
         // If the entry is corrupt, the commit index is unknown.
         let hint = known_committed(&log).ok().flatten().map_or(0, |id| id.index);
         let certain = machine.last_applied().index().unwrap_or(0).max(hint);
         if log_continues {
-            let next = machine.last_applied().index().map_or(0, |index| index + 1);
-            for_each_record(&log, next, |record| {
-                let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
-                // The log may be older than the state, and end with entries of a deposed leader.
-                if Some(entry.log_id) < machine.last_applied().log_id {
-                    return Ok(());
-                }
-                machine.apply(&entry).map(drop).map_err(unreadable)
-            })?;
+            apply_log(&log, &machine)?;
         }
         let last_applied = machine.last_applied();
         let applied =
             last_applied.log_id.ok_or_else(|| nothing("has an empty log: just start it"))?;
         let summary = StateSummary::new(&machine.view(), &last_applied, Some(identity.cluster));
         let committed = certain.min(applied.index);
-        Ok(OfflineReplica { data_dir, identity, summary, committed, term, machine, applied })
+        Ok(OfflineReplica {
+            data_dir,
+            identity,
+            summary,
+            committed,
+            term,
+            machine,
+            applied,
+            _lock: None,
+        })
     }
 
     /// The node id of the leader that wrote the last entry.
@@ -101,7 +125,7 @@ impl OfflineReplica {
         let data_dir = Arc::clone(&self.data_dir);
         let _owner = ChownGuard::new(data_dir.path());
         let (identity, start) = self.into_successor(false)?;
-        rebuild(&data_dir, ExistingData::SetAside, identity, start)
+        rebuild(&data_dir, true, identity, start)
     }
 
     /// Writes the same new cluster to the staging directory, and leaves the old data in place.
@@ -135,16 +159,7 @@ impl OfflineReplica {
     }
 }
 
-pub(super) fn check_is_dir(path: &Path) -> Result<(), Error> {
+fn check_is_dir(path: &Path) -> Result<(), Error> {
     let why = "is not a data directory: no such directory";
     path.is_dir().then_some(()).ok_or_else(|| Error::NothingToRecover { path: path.into(), why })
-}
-
-fn unreadable(source: std::io::Error) -> ReplicaError {
-    ReplicaError::Decode { what: "the log", source }
-}
-
-fn vote_term(log: &RaftLog) -> Result<u64, Error> {
-    let vote = log.vote().map(|bytes| convert::decode_vote(&bytes)).transpose();
-    Ok(vote.map_err(unreadable)?.map_or(0, |vote| vote.leader_id.term))
 }

@@ -8,14 +8,13 @@ use super::file_kind::FileKind;
 use super::import_pushgateway::{self, initial_state};
 use super::owner::ChownGuard;
 use super::pipe;
-use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
+use super::rebuild::{InitialState, new_identity, rebuild};
 use super::summary::{NewReplica, StateSummary};
 use crate::group::Restore;
 use crate::raft::LastApplied;
 use crate::recovery::served::BACKUP_JOB;
-use crate::storage;
 use crate::storage::{
-    DataDir, Identity, LeaderMarks, Lineage, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared,
+    self, DataDir, Identity, LeaderMarks, Lineage, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared,
 };
 
 /// A snapshot file whose checksums and state have been verified.
@@ -124,12 +123,12 @@ pub(crate) fn restore(
         Ok(Some(identity)) => clusters_of(&data_dir, identity)?,
         _ => Vec::new(),
     };
-    let old = existing_data(found, path, force)?;
+    let sets_aside = must_set_aside(found, path, force)?;
     // The other members of this directory's former cluster may return as well.
     start.lineage.settled |= !before.is_empty();
     start.lineage.sources.extend(before);
     start.lineage.replaces_sources = replace_cluster;
-    rebuild(&data_dir, old, identity, start)
+    rebuild(&data_dir, sets_aside, identity, start)
 }
 
 /// A dry run of [`restore`]: whether it would set data in `path` aside, or the error that it would
@@ -141,18 +140,18 @@ pub(crate) fn would_set_aside(path: &Path, force: bool) -> Result<bool, Error> {
     let _lock = lock_shared(path)?;
     let copy = TempCopy::create(path)?;
     let found = DataDir::lock(copy.path())?.identity();
-    Ok(existing_data(found, path, force)? == ExistingData::SetAside)
+    must_set_aside(found, path, force)
 }
 
-/// Decides what to do with existing data, given the result of reading the directory's identity.
-fn existing_data(
+/// Whether there is data to set aside, given the result of reading the directory's identity.
+fn must_set_aside(
     found: Result<Option<Identity>, storage::Error>,
     path: &Path,
     force: bool,
-) -> Result<ExistingData, Error> {
+) -> Result<bool, Error> {
     let owner = match found {
-        Ok(None) => return Ok(ExistingData::None),
-        _ if force => return Ok(ExistingData::SetAside),
+        Ok(None) => return Ok(false),
+        _ if force => return Ok(true),
         Ok(Some(identity)) => format!(" (of replica {})", identity.name),
         Err(_) => String::new(),
     };
@@ -203,5 +202,5 @@ pub(crate) fn import_persistence_file(
     }
     let identity = new_identity(name);
     let start = initial_state(import_pushgateway::read(file)?, &identity);
-    rebuild(&data_dir, ExistingData::None, identity, start).map(Some)
+    rebuild(&data_dir, false, identity, start).map(Some)
 }

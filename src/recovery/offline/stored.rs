@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use super::error::Error;
-use super::read_only::ReadOnlyDataDir;
 use super::rebuild::new_identity;
+use super::recover::OfflineReplica;
 use super::snapshot::read_state;
 use crate::group::View;
 
@@ -12,7 +12,7 @@ use crate::group::View;
 pub(crate) struct StoredGroups {
     pub(crate) view: View,
     /// Keeps the data directory locked, so that no replica starts on it.
-    _data_dir: Option<ReadOnlyDataDir>,
+    _data_dir: Option<OfflineReplica>,
 }
 
 impl StoredGroups {
@@ -23,7 +23,7 @@ impl StoredGroups {
             let start = read_state(source, &new_identity(""))?;
             return Ok(StoredGroups { view: start.store.view(), _data_dir: None });
         }
-        let data_dir = ReadOnlyDataDir::open_stopped(source)?;
-        Ok(StoredGroups { view: data_dir.replica().view(), _data_dir: Some(data_dir) })
+        let data_dir = OfflineReplica::read_copy(source)?;
+        Ok(StoredGroups { view: data_dir.view(), _data_dir: Some(data_dir) })
     }
 }

@@ -15,8 +15,7 @@ use crate::raft::Error;
 use crate::replica::Replica;
 use crate::replica::running::Running;
 use crate::runtime::{blocking, spawn};
-use crate::storage;
-use crate::storage::DataDir;
+use crate::storage::{self, DataDir};
 
 /// How often to check that the data directory still exists.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -12,8 +12,9 @@
 mod failure;
 mod join;
 mod monitor;
-pub(crate) mod options;
 mod prepare;
 
 mod starting;
 mod supervisor;
+
+pub(crate) use prepare::Options;

@@ -18,8 +18,7 @@ use crate::recovery::{Recovered, unreadable_entry};
 use crate::replica::Replica;
 use crate::replica::running::Running;
 use crate::runtime::{LogThrottle, blocking, spawn};
-use crate::storage;
-use crate::storage::{Lineage, PeerDurableIndexes, RaftLog};
+use crate::storage::{self, Lineage, PeerDurableIndexes, RaftLog};
 
 /// Runs the rounds of probes for the supervisor, or alone on a replica without one.
 pub(super) struct Monitor {

@@ -6,11 +6,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::monitor::Monitor;
-use super::options::Options;
 use super::starting::{FirstAction, Starting, blocking};
 use super::supervisor::Supervisor;
 use crate::fencing::{ClusterOptions, Disk, NodeState, Phase};
-use crate::raft::{Error, Member, Unavailable, raft_error};
+use crate::raft::{Error, Member, Unavailable, raft_error, voters_of};
 use crate::recovery::{PersistedMemberState, data_dir};
 use crate::replica::Replica;
 use crate::replica::read::Consistency;
@@ -20,6 +19,14 @@ use crate::write::new_cluster_id;
 
 /// How often a slow start logs its progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The storage, cluster and runtime options of a replica.
+pub(crate) struct Options {
+    pub(crate) storage: data_dir::Options,
+    /// `None` runs a standalone replica, which fails if the disk belongs to a larger cluster.
+    pub(crate) cluster: Option<ClusterOptions>,
+    pub(crate) run: crate::replica::running::Options,
+}
 
 impl Replica {
     /// Locks the data directory. Returns the replica, which can already serve peers, and a future
@@ -100,7 +107,14 @@ async fn start_only_voter(starting: &Starting) -> Result<bool, Error> {
     let persisted = PersistedMemberState::read(&recovered)?;
     let initialized = recovered.is_initialized();
     if !persisted.is_only_voter(identity.node) && initialized {
-        return Err(Error::StandaloneMember(describe_voters(&persisted)));
+        let names: Vec<_> =
+            voters_of(&persisted.membership, |_| None).iter().map(|it| it.name).collect();
+        return Err(Error::Failed(format!(
+            "this disk belongs to a cluster of {} ({}): start it with the --cluster.* flags that it had; if the \
+             others are permanently lost, see `quorumgate recover --help`",
+            names.len(),
+            names.join(", ")
+        )));
     }
     let me = Member { name: identity.name, ..Member::default() };
     let form = || FirstAction::Form([(identity.node, me)].into());
@@ -109,37 +123,22 @@ async fn start_only_voter(starting: &Starting) -> Result<bool, Error> {
     Ok(persisted.membership.nodes().count() > 1)
 }
 
-/// Formats the count and the names of the voters.
-fn describe_voters(persisted: &PersistedMemberState) -> String {
-    let membership = &persisted.membership;
-    let voters = membership.voter_ids().filter_map(|id| membership.get_node(&id));
-    let names: Vec<&str> = voters.map(|member| member.name.as_str()).collect();
-    format!("{} ({})", names.len(), names.join(", "))
-}
-
 /// Waits until the standalone replica leads and has applied its entire log.
 async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
+    let raft = &replica.running().map_err(raft_error)?.raft;
     // No overall timeout: replaying a long log can be slow. A signal interrupts the wait.
-    loop {
-        match replica.read(Consistency::Linearizable, Instant::now() + REPORT_INTERVAL).await {
-            // The status that the health endpoints use is updated slightly later.
-            Ok(_) => return wait_for_status(replica).await,
-            Err(Unavailable::Fatal(detail)) => return Err(Error::Raft(detail)),
-            Err(err) => {
-                let running = replica.running().map_err(raft_error)?;
-                let index = running.raft.machine.last_applied().index().unwrap_or(0);
-                tracing::info!(index, detail = %err, "still applying the log");
-            }
+    while let Err(err) =
+        replica.read(Consistency::Linearizable, Instant::now() + REPORT_INTERVAL).await
+    {
+        if let Unavailable::Fatal(detail) = err {
+            return Err(Error::Raft(detail));
         }
+        let index = raft.machine.last_applied().index().unwrap_or(0);
+        tracing::info!(index, detail = %err, "still applying the log");
     }
-}
-
-/// Waits until Raft's status shows this replica as the leader and a member.
-async fn wait_for_status(replica: &Replica) -> Result<(), Error> {
-    let running = replica.running().map_err(raft_error)?;
-    let me = running.identity.node;
-    running
-        .raft
-        .wait_until(|leader, members| leader == Some(me) && members.get_node(&me).is_some())
-        .await
+    // The status that the health endpoints use is updated slightly later.
+    raft.wait_until(|leader, members| {
+        leader == Some(raft.me) && members.get_node(&raft.me).is_some()
+    })
+    .await
 }

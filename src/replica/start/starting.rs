@@ -11,7 +11,7 @@ use crate::fencing::{Disk, Phase, Reason, Watchdog};
 use crate::members::members_with_target;
 use crate::peers::{CALL_WAIT, Route};
 use crate::raft::{Error, Member, raft_error};
-use crate::recovery::{PersistedMemberState, Recovered, data_dir};
+use crate::recovery::{PersistedMemberState, Recovered, apply_log, data_dir};
 use crate::replica::Replica;
 use crate::replica::running::{self, Running};
 use crate::runtime::{in_place, spawn_blocking};
@@ -115,7 +115,7 @@ impl Starting {
             return Ok(persisted);
         }
         // After a crash, the stored state lacks the newest groups.
-        recovered.apply_log()?;
+        apply_log(&recovered.log, &recovered.machine)?;
         PersistedMemberState::read(recovered)
     }
 
@@ -138,7 +138,7 @@ impl Starting {
         let table = Arc::clone(replica.peer_table());
         table.reset_members(&known, &state.metadata.memory_limits);
         let task = tokio::spawn(async move {
-            let _guard = replica.lock_start().await;
+            let mut started = replica.inner.started.lock().await;
             if replica.is_stopping() {
                 return Err(Error::Failed("the replica was stopped during start-up".to_owned()));
             }
@@ -152,7 +152,8 @@ impl Starting {
                     running.raft.form(members_with_target(&members, expect)).await?;
                 }
             }
-            replica.set_running(running);
+            *started = Some(Arc::new(running));
+            replica.inner.serving.send_replace(started.clone());
             let now = Instant::now();
             let watchdog =
                 Watchdog { is_suspect: false, was_member, last_contact: now, problem: None };

@@ -19,7 +19,7 @@ use crate::quorum::slots::Policy as VoterPolicy;
 use crate::recovery::data_dir;
 use crate::replica::read::{Consistency, ReadResult};
 use crate::replica::service::Service;
-use crate::replica::start::options::Options;
+use crate::replica::start::Options;
 use crate::replica::{Replica, running};
 use crate::storage::DataDir;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::cluster::{Cluster, THREE, address, eventually};
 use super::soon;
 use crate::group::BatchFormat;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::peers::CallError;
-use crate::replica::clients::MemberChange;
 use crate::time::clock::UnixNanos;
 use crate::write::UpgradePhase;
 
@@ -31,15 +31,17 @@ async fn wait_for_peer_format(cluster: &Cluster, at: &str, others: &[&str], form
     let node = |name: &&str| cluster.replica(name).state().identity.node;
     let others: Vec<u64> = others.iter().filter(|other| **other != at).map(node).collect();
     eventually("the peers' formats to be known", || {
-        let known =
-            |node: &u64| running.health.table.batch_format_max(*node) == Some(format.number());
+        let known = |node: &u64| {
+            running.health.table.last(*node, |it| it.batch_format_max) == Some(format.number())
+        };
         others.iter().all(known).then_some(())
     })
     .await;
 }
 
 async fn finish_upgrade(cluster: &Cluster, at: &str) -> Result<(), String> {
-    let finished = cluster.replica(at).change_members(MemberChange::FinishUpgrade, soon()).await;
+    let finished =
+        cluster.replica(at).change_members(MemberChange::FinishUpgrade(true), soon()).await;
     finished.map_err(|err| err.to_string())
 }
 

@@ -7,10 +7,10 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon};
 use crate::group::change::Mutation;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::quorum::Fault;
 use crate::raft::Unavailable;
 use crate::replica::Replica;
-use crate::replica::clients::MemberChange;
 use crate::replica::read::Consistency;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,7 +65,7 @@ async fn a_leader_is_elected_again_after_a_failed_transfer() {
     cluster.net.isolate(&address(followers[0]));
     let status = cluster.replica(leader).status();
     let isolated = status.members.iter().find(|member| member.name == followers[0]).unwrap();
-    let (transfer, term) = (MemberChange::TransferLeader(Some(isolated.id)), status.term);
+    let (transfer, term) = (MemberChange::TransferLeader(isolated.id), status.term);
     cluster.replica(leader).change_members(transfer, soon()).await.unwrap_err();
     cluster.push(leader, 2, "after", 1.0).await;
     assert!(cluster.replica(leader).status().term > term, "the transfer was never started");
@@ -81,7 +81,7 @@ async fn a_transfer_to_a_member_that_died_before_the_election_is_not_retried() {
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
     let leader = cluster.replica(cluster.leader_among(&others).await);
     let deadline = Instant::now() + WAIT_TIMEOUT;
-    let transfer = leader.change_members(MemberChange::TransferLeader(Some(node)), deadline);
+    let transfer = leader.change_members(MemberChange::TransferLeader(node), deadline);
     let text = transfer.await.unwrap_err().to_string();
     assert!(text.contains(&format!("{old} does not respond")), "{text}");
 }
@@ -117,7 +117,7 @@ async fn leadership_is_transferred_without_a_failed_push() {
             })
             .await;
             let transferred =
-                cluster.replica(leader).change_members(MemberChange::TransferLeader(None), soon());
+                cluster.replica(leader).change_members(MemberChange::TransferLeader(0), soon());
             transferred.await.unwrap();
         };
         tokio::join!(pushes, transfer);

@@ -14,8 +14,8 @@ use crate::members::autopilot::STABLE_FOR;
 use crate::members::lag::{LAG_MAX, lag_reason};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::peers::Timing;
-use crate::replica::clients::MemberChange;
 use crate::replica::read::Consistency;
 
 /// The status of the member `name`, as reported by the replica `at`.

@@ -27,7 +27,7 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::read::{Consistency, ReadResult};
-use super::start::options::Options;
+use super::start::Options;
 use super::{Replica, running};
 use crate::group::change::Change;
 use crate::group::sanitize::prepare_push;

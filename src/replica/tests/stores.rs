@@ -33,9 +33,8 @@ impl StoreBuilder<TypeConfig, LogStore, StateStore, (TempDir, Arc<DataDir>)> for
         let lock = Arc::new(DataDir::lock(&storage.path).unwrap());
         lock.initialise(&identity).unwrap();
         let recovered = Recovered::open(lock, identity, &storage, &Metrics::new()).unwrap();
-        let disk = Arc::clone(&recovered.data_dir);
-        let log = LogStore::new(Arc::clone(&recovered.log), disk, recovered.identity.clone());
-        let state_store = recovered.state_store(log.clone());
+        let state_store = recovered.state_store();
+        let log = state_store.log.clone();
         Ok(((folder, recovered.data_dir), log, state_store))
     }
 }

@@ -11,8 +11,8 @@ use crate::limits::MEMBERS_MAX;
 use crate::members::{MembershipError, MembershipRequest, effective_target, members_with_target};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::peers::Route;
-use crate::replica::clients::MemberChange;
 use crate::replica::service::Service;
 
 const FOUR: &[&str] = &["a", "b", "c", "d"];

@@ -47,7 +47,7 @@ pub(crate) struct Snapshots {
 }
 
 /// A complete snapshot file that was just written or fully verified.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SnapshotFile {
     /// Index of the last log entry that it includes.
     pub(crate) index: u64,

@@ -23,7 +23,7 @@ const LAYERS: &[(&str, &str, &str)] = &[
     ("otlp", "limits pb time exposition group", "prost"),
     ("persistence", "pb time exposition group", "prost"),
     ("memory", "os", "tokio tracing"),
-    ("storage", "limits time instrument memory os", "sled raft_engine"),
+    ("storage", "limits time instrument memory os pb", "sled raft_engine"),
     ("telemetry", "limits pb time exposition os", "tracing prost tokio opentelemetry hyper_util tonic rand"),
     ("reload", "limits telemetry", "tracing"),
     ("tls", "limits time reload telemetry", "tokio tracing"),

@@ -11,6 +11,6 @@ pub(crate) use disk::{
 };
 pub(crate) use wire::{
     append_from_pb, append_result_from_pb, append_result_to_pb, append_to_pb, millis,
-    transfer_from_pb, transfer_reply_from_pb, transfer_reply_to_pb, transfer_to_pb,
-    vote_reply_from_pb, vote_reply_to_pb, vote_request_from_pb, vote_request_to_pb,
+    transfer_from_pb, transfer_to_pb, vote_reply_from_pb, vote_reply_to_pb, vote_request_from_pb,
+    vote_request_to_pb,
 };

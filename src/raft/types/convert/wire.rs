@@ -3,10 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use openraft::raft::{
-    AppendError, ConflictHint, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendError, ConflictHint, TransferLeaderRequest, VoteRequest, VoteResponse};
 
 use super::disk::{
     entry_from_pb, entry_to_pb, invalid_data, log_id_from_pb, log_id_to_pb, vote_from_pb,
@@ -119,39 +116,6 @@ pub(crate) fn transfer_from_pb(
 ) -> io::Result<TransferLeaderRequest<TypeConfig>> {
     let vote = required_vote(pb.from_leader.as_ref())?;
     Ok(TransferLeaderRequest::new(vote, pb.to_node_id, pb.last_log_id.as_ref().map(log_id_from_pb)))
-}
-
-pub(crate) fn transfer_reply_to_pb(
-    reply: &TransferLeaderResponse<TypeConfig>,
-) -> v1::TransferLeaderResponse {
-    let refused = reply.as_ref().err().map(ToString::to_string).unwrap_or_default();
-    let (vote, last_log_id) = match reply {
-        Ok(()) => (None, None),
-        Err(TransferLeaderError::VoteChanged { actual, .. }) => (Some(vote_to_pb(actual)), None),
-        Err(TransferLeaderError::LogNotFlushed { actual, .. }) => {
-            (None, actual.as_ref().map(log_id_to_pb))
-        }
-    };
-    v1::TransferLeaderResponse { refused, vote, last_log_id }
-}
-
-pub(crate) fn transfer_reply_from_pb(
-    pb: &v1::TransferLeaderResponse,
-    request: &TransferLeaderRequest<TypeConfig>,
-) -> TransferLeaderResponse<TypeConfig> {
-    if pb.refused.is_empty() {
-        return Ok(());
-    }
-    Err(match &pb.vote {
-        Some(vote) => TransferLeaderError::VoteChanged {
-            expected: *request.from_leader(),
-            actual: vote_from_pb(vote),
-        },
-        None => TransferLeaderError::LogNotFlushed {
-            expected: request.last_log_id().copied(),
-            actual: pb.last_log_id.as_ref().map(log_id_from_pb),
-        },
-    })
 }
 
 /// A duration in whole milliseconds, at least 1.

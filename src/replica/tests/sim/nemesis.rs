@@ -8,7 +8,7 @@ use super::dns::DnsFault;
 use super::net::{Closed, NetConditions, between};
 use super::run_log::log_event;
 use super::world::{NODES, World, address};
-use crate::replica::clients::MemberChange;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::storage::power::CrashKind;
 
 /// The maximum downtime of a replica.
@@ -207,7 +207,7 @@ impl Nemesis {
         log_event("leadership transfer requested");
         tokio::spawn(async move {
             let deadline = tokio::time::Instant::now() + Duration::from_secs(1);
-            drop(replica.change_members(MemberChange::TransferLeader(None), deadline).await);
+            drop(replica.change_members(MemberChange::TransferLeader(0), deadline).await);
         });
     }
 

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::world::{NODES, World};
 use super::{FORMING, is_healthy, simulated, until};
-use crate::replica::clients::MemberChange;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 
 const REMOVED: usize = 2;
 /// The earliest and latest time at which it rejoins. Before that, the operator can stop it.

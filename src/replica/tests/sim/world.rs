@@ -22,7 +22,7 @@ use crate::quorum::slots::Policy as VoterPolicy;
 use crate::raft::housekeeping::Policy;
 use crate::recovery::data_dir;
 use crate::replica::service::Service;
-use crate::replica::start::options::Options;
+use crate::replica::start::Options;
 use crate::replica::{Replica, running};
 use crate::storage::power::{self, CrashKind};
 use crate::storage::testing;

@@ -21,8 +21,8 @@ use super::{
     FORMING, POLL_INTERVAL, RunStats, assert_repeats, heal_and_check, is_healthy, monitor,
     simulated, try_seeds, until,
 };
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::peers::Timing;
-use crate::replica::clients::MemberChange;
 use crate::storage::power::CrashKind;
 
 pub(super) use self::case::{leader, term};
@@ -109,7 +109,7 @@ fn replace_leader(world: &World, event: Event) {
     }
     let (world, (replica, _)) = (world.clone(), world.replica(leader).unwrap());
     tokio::spawn(async move {
-        let transfer = MemberChange::TransferLeader(None);
+        let transfer = MemberChange::TransferLeader(0);
         if let Err(err) = replica.change_members(transfer, Instant::now() + WITHIN).await {
             world.add_violation(format!("availability: the leadership transfer failed: {err:?}"));
         }
