@@ -86,9 +86,11 @@ impl Replica {
         if let Some(task) = self.inner.supervisor.lock().take() {
             task.abort();
         }
-        match &*self.inner.started.lock().await {
-            Some(running) => running.shutdown().await,
-            None => Ok(()),
-        }
+        let Some(running) = self.inner.started.lock().await.clone() else { return Ok(()) };
+        running.shutdown().await?;
+        let index = running.unacknowledged_after();
+        // Without this record, the next start only keeps a copy that nobody needs.
+        drop(self.local().update_metadata(|meta| meta.unacknowledged_after = index));
+        Ok(())
     }
 }

@@ -65,6 +65,7 @@ pub(super) struct Running {
     /// The number of leader changes observed.
     pub(super) leader_changes: AtomicU64,
     pub(super) last_failover: Mutex<Option<Failover>>,
+    first_term: u64,
     tasks: [JoinHandle<()>; 4],
 }
 
@@ -148,6 +149,7 @@ impl Running {
             join_error: Mutex::default(),
         };
         Ok(Running {
+            first_term: raft.status().term,
             identity,
             engine,
             raft,
@@ -228,6 +230,14 @@ impl Running {
             measured_capacity: memory::measured_capacity(),
             ..stored
         }
+    }
+
+    /// The applied index, if this run has written later entries as the leader. It has acknowledged none of them.
+    pub(super) fn unacknowledged_after(&self) -> Option<u64> {
+        let (applied, last) = self.raft.machine.last_applied().log_id.zip(self.raft.last_log())?;
+        let leader = applied.leader_id;
+        let is_own = leader.node_id == self.raft.me && leader.term > self.first_term;
+        (is_own && last.leader_id == leader && last.index > applied.index).then_some(applied.index)
     }
 
     pub(super) async fn shutdown(&self) -> Result<(), Error> {

@@ -134,6 +134,8 @@ pub(crate) struct NodeMetadata {
     /// The node id and the last reported memory limit of each other member that has one.
     pub(crate) memory_limits: Vec<(u64, u64)>,
     pub(crate) leader_marks: LeaderMarks,
+    /// After a clean stop: this replica wrote the later entries as the leader, and acknowledged none of them.
+    pub(crate) unacknowledged_after: Option<u64>,
 }
 
 impl NodeMetadata {
@@ -243,7 +245,9 @@ fn read_newer_fields(
     let _format_for_0_5_0 = fields.u32();
     // Older versions keep the upgrade record, but drop this copy of its format. That shows a rollback, so
     // each new log format needs a copy after the fields of the last release.
-    metadata.upgraded = metadata.upgraded.filter(|it| fields.u32() == Some(it.format));
+    let format = fields.u32();
+    metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
+    metadata.unacknowledged_after = fields.u64().filter(|index| *index != u64::MAX);
     Some(metadata)
 }
 
@@ -303,6 +307,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     put_list(&mut out, &lineage.recovered_at, entry);
     put_list(&mut out, &metadata.leader_marks.0.iter().copied().collect::<Vec<_>>(), entry);
     out.extend([upgraded.format; 2].map(u32::to_le_bytes).concat());
+    out.extend(metadata.unacknowledged_after.unwrap_or(u64::MAX).to_le_bytes());
     out
 }
 
@@ -355,6 +360,7 @@ mod tests {
             unserved_since: Some(41),
             memory_limits: vec![(8, 1 << 27)],
             leader_marks: LeaderMarks([[2, 8, 40], [3, 9, 41]].into()),
+            unacknowledged_after: Some(43),
         }
     }
 
@@ -392,8 +398,8 @@ mod tests {
         (older.lineage.recovered_at, older.lineage.is_compared) = (Vec::new(), false);
         older.leader_marks = LeaderMarks::default();
         let mut rewritten = encode(&identity(), &older);
-        older.upgraded = None;
-        rewritten.truncate(rewritten.len() - size_of::<u32>());
+        (older.upgraded, older.unacknowledged_after) = (None, None);
+        rewritten.truncate(rewritten.len() - size_of::<u32>() - size_of::<u64>());
         let mut of_0_5_0 = rewritten.clone();
         codec::append_checksum(&mut of_0_5_0);
         assert_eq!(parse(&of_0_5_0, &identity()), Some(older.clone()));

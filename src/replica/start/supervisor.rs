@@ -269,12 +269,15 @@ impl Supervisor {
         Ok(Ok(()))
     }
 
-    /// The last batch in this log, if restarted members have another entry in its place, or do not say.
+    /// The last batch here that may have been acknowledged, if restarted members have another entry in its
+    /// place, or do not say.
     async fn overwritten_entry(&self, round: &ProbeRound) -> Result<Option<Sample>, Error> {
         let Some((peer, recovered)) = restarted_member(round).zip(self.recovered.as_ref()) else {
             return Ok(None);
         };
-        let last = blocking::in_place(|| Sample::up_to(&recovered.log, round.me.last_index));
+        let acknowledged = self.starting.replica.state().metadata.unacknowledged_after;
+        let index = acknowledged.unwrap_or(round.me.last_index);
+        let last = blocking::in_place(|| Sample::up_to(&recovered.log, index));
         let last = last
             .map_err(unreadable_entry)?
             .filter(|it| ![round.me.committed, self.copied].contains(&Some(*it)));
@@ -368,7 +371,7 @@ impl Supervisor {
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
         let incarnation = incarnations::next(state.metadata.incarnation.max(known), random());
         replica.local().update_metadata(|meta| {
-            (meta.incarnation, meta.fence) = (incarnation, None);
+            (meta.incarnation, meta.fence, meta.unacknowledged_after) = (incarnation, None, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
             (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
             // Before the replica serves: after a crash, a changed flag must not count as the first one.

@@ -169,10 +169,11 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
     cluster.assert_converged(&["a", "b"]).await;
 }
 
-/// The leader's disk cannot tell this from newer copies of the others that had acknowledged the push.
+/// After a crash, the leader's disk cannot tell this from newer copies of the others that had acknowledged
+/// the push. Removing the record of the clean stop stands in for the crash.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_disk_keeps_a_copy_of_the_entries_that_restarted_members_have_overwritten() {
-    for have_restarted in [true, false] {
+    for (has_crashed, have_restarted) in [(true, true), (true, false), (false, true)] {
         let mut cluster = Cluster::new(THREE, 20_000).await;
         cluster.push("a", 1, "early", 1.0).await;
         let late = cluster.leader_among(THREE).await;
@@ -185,6 +186,11 @@ async fn a_late_disk_keeps_a_copy_of_the_entries_that_restarted_members_have_ove
         let change = Mutation::new(id(2), push("late", 1.0));
         cluster.replica(late).propose(change, deadline).await.unwrap_err();
         cluster.stop(late).await;
+        if has_crashed {
+            let disk = DataDir::lock(&cluster.node(late).dir.path().join("data")).unwrap();
+            let identity = disk.identity().unwrap().unwrap();
+            disk.update_metadata(&identity, |meta| meta.unacknowledged_after = None).unwrap();
+        }
         for other in others.iter().filter(|_| have_restarted) {
             cluster.stop(other).await;
         }
@@ -198,8 +204,9 @@ async fn a_late_disk_keeps_a_copy_of_the_entries_that_restarted_members_have_ove
         cluster.assert_converged(THREE).await;
 
         assert_eq!(cluster.replica(late).state().identity.node, node);
-        assert_eq!(cluster.replica(late).gauges().set_aside_diverged, u64::from(have_restarted));
-        if have_restarted {
+        let has_copy = has_crashed && have_restarted;
+        assert_eq!(cluster.replica(late).gauges().set_aside_diverged, u64::from(has_copy));
+        if has_copy {
             let copy = cluster.node(late).dir.path().join("data/set-aside-1");
             let view = StoredGroups::read(&copy).unwrap().view;
             let jobs: Vec<_> = view.groups().map(|group| group.key().job().to_owned()).collect();
