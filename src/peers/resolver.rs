@@ -205,10 +205,10 @@ impl Resolver {
 }
 
 fn look_up_on_thread(name: &str, done: Done) {
-    let (name, on_thread) = (name.to_owned(), Arc::clone(&done));
-    let work = move || on_thread(name.to_socket_addrs().map(Iterator::collect));
+    let (name, on_failure) = (name.to_owned(), Arc::clone(&done));
+    let work = move || done(name.to_socket_addrs().map(Iterator::collect));
     if let Err(err) = std::thread::Builder::new().name("dns".to_owned()).spawn(work) {
-        done(Err(err));
+        on_failure(Err(err));
     }
 }
 

@@ -131,7 +131,7 @@ async fn a_member_of_a_rejected_version_does_not_start_until_it_is_upgraded() {
     let reason = || cluster.replica(old).state().wait_reason();
     eventually("the old member to wait", || reason().contains(&rejection).then_some(())).await;
     let table = cluster.replica(leader).peer_table();
-    let is_rejected = || table.report(node).is_err_and(|err| err.to_string() == rejection);
+    let is_rejected = || table.report(node).is_err_and(|err| err == rejection);
     eventually("the leader to report it", || is_rejected().then_some(())).await;
     cluster.push(leader, 2, "job", 2.0).await;
     cluster.assert_converged(&others).await;
