@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::pb::v1;
-use crate::peers::{CallError, LEADER_WITHIN, check_version};
+use crate::peers::{CURRENT_LEADER_WITHIN, CallError, LEADER_WITHIN, check_version};
 use crate::raft::log::sample::Sample;
 use crate::raft::state::history::History;
 use crate::raft::{Member, Membership, convert, entry_id, is_majority, stable_hash};
@@ -75,6 +75,8 @@ pub(crate) struct PeerInfo {
     pub(crate) leader: Option<u64>,
     /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(crate) quorum_age: Duration,
+    /// In an idle cluster, `quorum_age` reaches this.
+    pub(crate) election_timeout: Duration,
     pub(crate) last_index: u64,
     /// The id of its last entry, which orders logs as an election does; `None` without a log.
     pub(crate) last_entry: Option<EntryId>,
@@ -140,6 +142,7 @@ impl PeerInfo {
             lineage,
             leader: Some(pb.leader_id).filter(|id| *id != 0),
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
+            election_timeout: Duration::from_millis(pb.election_timeout_ms.into()),
             last_index: pb.last_log_index,
             last_entry: pb
                 .last_log_term
@@ -246,9 +249,14 @@ impl PeerInfo {
         self.leader.is_some() && self.quorum_age < time
     }
 
-    /// Whether the replica knows a leader that a quorum has acknowledged within `LEADER_WITHIN`.
+    /// Whether a quorum has acknowledged its leader so recently that an election may still be under way.
     pub(crate) fn has_live_leader(&self) -> bool {
-        self.has_leader_within(LEADER_WITHIN)
+        self.has_leader_within(LEADER_WITHIN.max(4 * self.election_timeout))
+    }
+
+    /// Whether its leader has missed no heartbeats.
+    pub(crate) fn has_current_leader(&self) -> bool {
+        self.has_leader_within(CURRENT_LEADER_WITHIN.max(self.election_timeout))
     }
 
     /// Whether the replica runs Raft.

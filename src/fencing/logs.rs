@@ -1,7 +1,6 @@
 //! Compares a peer's log with this replica's. Pure.
 
 use super::info::PeerInfo;
-use crate::peers::CURRENT_LEADER_WITHIN;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PeerLog {
@@ -20,9 +19,8 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     // No membership replaces that of an only voter unless its own log has the entry.
     let is_missing = |index: u64| me.is_only_voter() && index > me.last_index;
     // A leader has all committed entries, unless an old copy of a disk helped to elect it.
-    let is_short_leader = peer.is_leader()
-        && peer.has_leader_within(CURRENT_LEADER_WITHIN)
-        && peer.last_index < committed;
+    let is_short_leader =
+        peer.is_leader() && peer.has_current_leader() && peer.last_index < committed;
     let is_same_cluster = peer.cluster == me.cluster;
     let has_other_history =
         peer.has_diverged_from(me) || peer.history.continues(&me.history).is_some_and(is_missing);

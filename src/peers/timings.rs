@@ -27,9 +27,9 @@ pub(crate) const CALL_WAIT: Duration = Duration::from_secs(3);
 /// How long a starting replica waits for an unresponsive peer that could take precedence.
 pub(crate) const SILENCE_WAIT: Duration = Duration::from_secs(10);
 
-/// A leader counts as live if a quorum has acknowledged it within this time.
+/// A leader counts as live if a quorum has acknowledged it within this time, or four election timeouts.
 pub(crate) const LEADER_WITHIN: Duration = Duration::from_secs(5);
-/// A leader's report can mark a log as outdated only if a quorum acknowledged it within this time.
+/// A leader's report can mark a log as outdated only within this time, or one election timeout.
 pub(crate) const CURRENT_LEADER_WITHIN: Duration = Duration::from_secs(1);
 
 /// How often the progress of the disk and of the links is sampled.

@@ -209,6 +209,7 @@ impl Running {
                 .raft
                 .leaderless_for()
                 .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
+            election_timeout_ms: convert::millis(self.raft.timing.election),
             term: status.term,
             unaudited: audit::forbids_changes(),
             clock_nanos: Some(self.time.clock.now().0),

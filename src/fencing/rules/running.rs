@@ -6,7 +6,7 @@ use super::{Action, Input};
 use crate::fencing::info::PeerInfo;
 use crate::fencing::reason::{Distrust, Problem, Reason};
 use crate::fencing::state::Watchdog;
-use crate::peers::{CURRENT_LEADER_WITHIN, JOIN_GIVE_UP, PROBE_INTERVAL, REJOIN_AFTER};
+use crate::peers::{JOIN_GIVE_UP, REJOIN_AFTER};
 
 pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
     let me = input.me;
@@ -65,8 +65,7 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
     }
     // The leader does not resend entries that it believes are here, so this replica would be stuck.
     let mut leaders = input.round.responding_members().filter(|peer| peer.is_leader());
-    let leader = leaders
-        .find(|it| it.has_leader_within(CURRENT_LEADER_WITHIN) && it.known_index > me.last_index);
+    let leader = leaders.find(|it| it.has_current_leader() && it.known_index > me.last_index);
     leader.map(|leader| missing_entries(me, leader))
 }
 
@@ -97,9 +96,7 @@ fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     }
     // The address may have changed after the last contact with the leader, so the local log lacks it.
     let mut known = with_leader.filter_map(|peer| peer.membership.get_node(&me.node));
-    if !me.has_leader_within(PROBE_INTERVAL)
-        && known.any(|known| !me.member.has_same_name_and_address(known))
-    {
+    if !me.has_current_leader() && known.any(|known| !me.member.has_same_name_and_address(known)) {
         return Some(Problem::WrongAddress);
     }
     recovery_candidate(input).filter(|_| !me.has_live_leader()).map(Problem::Unrecoverable)

@@ -78,7 +78,7 @@ impl Monitor {
             || is_suspect
             || !self.replica.processes().foreign().is_empty()
             || !me.differs_from.is_empty()
-            || !me.has_leader_within(PROBE_INTERVAL);
+            || !me.has_current_leader();
         if let Some(running) = running.filter(|_| is_full) {
             // An unreadable log is reported where it is needed.
             let log = Arc::clone(&running.log);
@@ -151,7 +151,7 @@ impl Monitor {
 
     /// Handles a round while Raft runs: persists peer indexes, memberships and addresses.
     fn observe(&mut self, running: &Running, round: &ProbeRound) {
-        if !round.me.has_leader_within(PROBE_INTERVAL) {
+        if !round.me.has_current_leader() {
             // If all members have moved, the addresses in the log cannot elect a leader.
             for peer in round.in_cluster(round.me.cluster).filter(|it| it.is_running()) {
                 running.members.peers.record_address(peer.node, &peer.member.address);

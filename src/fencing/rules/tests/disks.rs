@@ -290,3 +290,19 @@ fn a_disk_with_unconfirmed_entries_lets_restarted_members_with_a_newer_log_elect
     // The only other member needs this one for an election.
     assert_eq!(action(&me, &[info(&running(newer(2)))], &[3], early), Action::Resume);
 }
+
+/// Between idle replicas, the age of the last heartbeat reaches one election timeout.
+#[test]
+fn a_leader_stays_live_between_slow_heartbeats() {
+    let follower = |timeout| PeerInfo {
+        leader: Some(1),
+        quorum_age: Duration::from_secs(8),
+        election_timeout: Duration::from_millis(timeout),
+        ..peer_at(2, 50, &[1, 2, 3])
+    };
+    let state = |it: PeerInfo| (it.has_live_leader(), it.has_current_leader());
+    assert_eq!(
+        [250, 2500, 10_000].map(follower).map(state),
+        [(false, false), (true, false), (true, true)]
+    );
+}
