@@ -80,6 +80,8 @@ impl Schedule {
         let has_runaway = matches!(plan.guarantee, Some(Guarantee::Memory { .. }));
         let (kind, seconds) =
             if has_runaway { (Kind::Set, RUNAWAY_SECONDS) } else { (kind, seconds) };
+        // One round of each of its two faults.
+        let seconds = if plan.guarantee == Some(Guarantee::SlowTiming) { 110 } else { seconds };
         let mut steps = Vec::new();
         for lane in 0..plan.lanes {
             let mut at_ms = CALM_MS + u64::from(lane) * random.between(300, 1500);

@@ -80,6 +80,15 @@ pub(crate) enum Guarantee {
     Failover,
     /// Beside a runaway job, the first replica and the others stay within these limits.
     Memory { first_mib: u64, others_mib: u64 },
+    /// The health signals also hold with heartbeats every 2 s, and an election timeout of 10 s.
+    SlowTiming,
+}
+
+impl Guarantee {
+    /// The election timeout in whole seconds. The default is less than one.
+    pub(crate) fn election_seconds(self) -> u64 {
+        if self == Guarantee::SlowTiming { 10 } else { 0 }
+    }
 }
 
 /// The digest of a replica's state.

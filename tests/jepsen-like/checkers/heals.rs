@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::Finding;
 use super::case::Case;
+use super::{Finding, Guarantee};
 
 pub(super) const NAME: &str = "heals";
 
@@ -18,7 +18,9 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     let Some(after) = evidence.healed_after.map(Duration::from_nanos) else {
         return Finding::Fail("the replicas did not heal".to_owned());
     };
-    if after > HEAL_MAX {
+    // A follower starts an election after at most two election timeouts.
+    let election = evidence.guarantee.map_or(0, Guarantee::election_seconds);
+    if after > HEAL_MAX + Duration::from_secs(2 * election) {
         return Finding::Fail(format!("healing took {after:?}"));
     }
     let served = evidence.served.iter().map(String::as_str).collect();

@@ -5,18 +5,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::case::Case;
-use super::{Finding, HealthLevel, HealthSample, HealthSignal};
+use super::{Finding, Guarantee, HealthLevel, HealthSample, HealthSignal};
 use crate::history::{Action, Op};
 
 pub(super) const NAME: &str = "health_signals";
 
 const SECOND: u64 = 1_000_000_000;
-/// An outage must be reported within 2 s for an election plus 3 s.
-const REPORTED_WITHIN: u64 = 5 * SECOND;
-/// The reporting limit if a disk hangs, which may be merely slow for its first 5 s.
-const STALL_REPORTED_WITHIN: u64 = 8 * SECOND;
-/// The reporting limit for `/-/ready`, which allows 5 s for an election.
-const UNREADY_WITHIN: u64 = 7 * SECOND;
+/// The alert and the status allow 2 s or two election timeouts for an election, and then have this time.
+const REPORTED_WITHIN: u64 = 3 * SECOND;
+/// `/-/ready` allows 5 s or four election timeouts, and then has this time.
+const UNREADY_WITHIN: u64 = 2 * SECOND;
 /// How long a signal may still report an outage after pushes succeed again.
 const CLEARED_WITHIN: u64 = 3 * SECOND;
 /// How long before the clients a signal may notice the start or end of an outage.
@@ -152,14 +150,16 @@ fn check_signal<'a>(
             let from = sample.called.saturating_sub(grace);
             from >= since && spans.iter().any(|span| span.has(from, sample.returned + AHEAD))
         };
-        let grace =
-            if sample.signal == HealthSignal::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
+        let election = case.evidence.guarantee.map_or(0, Guarantee::election_seconds) * SECOND;
+        let grace = match sample.signal {
+            HealthSignal::Ready => (4 * election).max(5 * SECOND) + UNREADY_WITHIN,
+            _ => (2 * election).max(2 * SECOND) + REPORTED_WITHIN,
+        };
         if within(&clients.failing, grace) && !may_stay_ready(case, sample) {
             checked += 1;
             if sample.level != HealthLevel::Red
                 && sample.called >= last_red + grace
-                && !reports_local_outage(case, sample)
-                && (within(&clients.failing, STALL_REPORTED_WITHIN) || !disk_hangs(case, sample))
+                && !reports_own_full_disk(case, sample)
             {
                 return Err(describe("pushes fail", sample));
             }
@@ -191,18 +191,12 @@ fn may_stay_ready(case: &Case<'_>, sample: &HealthSample) -> bool {
     !scrapes_fail && !others_accept(case, sample)
 }
 
-/// Whether the alert or the status names an issue of this replica while the others accept pushes.
-/// That is only a warning, because `/-/ready` diverts the clients.
-fn reports_local_outage(case: &Case<'_>, sample: &HealthSample) -> bool {
-    sample.signal != HealthSignal::Ready && has_local_issue(sample) && others_accept(case, sample)
-}
-
-/// Whether any replica reports a hung disk at about the time of the sample.
-fn disk_hangs(case: &Case<'_>, sample: &HealthSample) -> bool {
-    case.evidence.health_samples.iter().any(|other| {
-        other.called.abs_diff(sample.called) <= RECENT
-            && other.reasons.iter().any(|reason| reason == "disk_stalled")
-    })
+/// Whether the alert or the status reports `disk_full` while the others accept pushes. The manual makes that
+/// a warning, and rightly so: the replica rejects pushes for a limit, and its 507 is no outage of the cluster.
+/// [`ready_despite_local_issue`] checks that it also leaves the load balancer.
+fn reports_own_full_disk(case: &Case<'_>, sample: &HealthSample) -> bool {
+    let is_full = sample.reasons.iter().any(|reason| reason == "disk_full");
+    sample.signal != HealthSignal::Ready && is_full && others_accept(case, sample)
 }
 
 fn others_accept(case: &Case<'_>, sample: &HealthSample) -> bool {

@@ -2,7 +2,7 @@
 
 use super::case::Case;
 use super::{CutOff, Finding};
-use crate::history::{Op, Outcome};
+use crate::history::{Op, OpError, Outcome};
 
 pub(super) const NAME: &str = "minority";
 
@@ -29,7 +29,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
                     return Finding::Fail(format!("{name}: succeeded without a majority"));
                 }
                 Outcome::Rejected(error) | Outcome::Unknown(error) => {
-                    match check_failure(case, op, error.status) {
+                    match check_failure(case, op, error) {
                         Some(finding @ Finding::Fail(_)) => return finding,
                         other => undecided = undecided.or(other),
                     }
@@ -57,12 +57,14 @@ pub(super) fn is_within(op: &Op, cut: &CutOff) -> bool {
     op.replica == cut.replica && op.called >= cut.from && op.returned <= cut.to
 }
 
-/// Checks the status and latency of a failed operation; `status` is `None` without a response.
-fn check_failure(case: &Case<'_>, op: &Op, status: Option<u16>) -> Option<Finding> {
-    let name = op.name();
+/// Checks the status and latency of a failed operation.
+fn check_failure(case: &Case<'_>, op: &Op, error: &OpError) -> Option<Finding> {
+    let (name, status) = (op.name(), error.status);
     match status {
-        // A cut-off leader whose disk is nearly full rejects a push before it needs a majority.
-        None | Some(503 | 507) => {}
+        None | Some(503) => {}
+        // A leader checks its disk before it needs a majority, and learns only later that it is cut off.
+        // Until then it could not give another response, and this one is true: nothing was applied.
+        Some(507) if error.detail.contains("disk nearly full") => {}
         Some(status) => return Some(Finding::Fail(format!("unexpected status {status}: {name}"))),
     }
     let (deadline, waited) = (case.evidence.deadline, op.returned - op.called);

@@ -1,9 +1,10 @@
 //! Plans for fast failover: faults that resemble the leader's exit, and real exits. Their checks depend
 //! on the machine's load, so neither the short suite nor `chaos` uses them.
 
-use super::{DEFAULTS, Plan, select};
+use super::{DEFAULTS, Plan, select, split};
 use crate::checkers::Guarantee;
 use crate::nemesis::Fault;
+use crate::nemesis::partition::Split;
 use crate::nemesis::targets::Role;
 
 pub(super) const STABLE_TERM: Plan =
@@ -62,5 +63,17 @@ pub(super) const ALL: &[Plan] = &[
         description: "kill -9 of the leader behind a proxy that still accepts connections for the dead process",
         fault: |r, _| Fault::KillBehindProxy { target: select(r, Role::Leader) },
         ..FAILOVER
+    },
+    Plan {
+        name: "slow-timing",
+        description: "with an election timeout of 10 s, the leader is cut off, and then every replica",
+        guarantee: Some(Guarantee::SlowTiming),
+        // Longer than `/-/ready` may take.
+        hold_ms: (48_000, 49_000),
+        gap_ms: (10_000, 12_000),
+        fault: |r, round| split(r, [Split::IsolateLeader, Split::All][round % 2]),
+        stays_available: false,
+        changes_leader: true,
+        ..DEFAULTS
     },
 ];

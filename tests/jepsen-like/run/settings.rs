@@ -55,6 +55,10 @@ pub(super) fn flags(schedule: &Schedule, kind: Kind) -> Vec<String> {
     if kind != Kind::Reads {
         flags.push(format!("--add.writer-retention={}ms", WRITER_RETENTION / 1_000_000));
     }
+    if let Some(seconds @ 1..) = schedule.guarantee().map(Guarantee::election_seconds) {
+        flags.push(format!("--cluster.heartbeat-interval={}s", seconds / 5));
+        flags.push(format!("--cluster.election-timeout={seconds}s"));
+    }
     // An audit checks what is promised for the default limits and timeouts.
     if !schedule.audited {
         let timeout = timeouts(schedule, kind).replica.as_millis();

@@ -69,6 +69,12 @@ pub(super) fn wrong_status_without_majority(run: &Run) -> Option<Run> {
     cut_off(run, Outcome::Unknown(error), SECOND / 2)
 }
 
+/// A cut-off replica returns 507, although its disk has space.
+pub(super) fn limit_without_majority(run: &Run) -> Option<Run> {
+    let error = OpError { status: Some(507), detail: "too many groups".to_owned() };
+    cut_off(run, Outcome::Rejected(error), SECOND / 2)
+}
+
 /// A cut-off replica returns its 503 too late.
 pub(super) fn late_error_without_majority(run: &Run) -> Option<Run> {
     let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };

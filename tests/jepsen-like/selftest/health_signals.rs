@@ -77,7 +77,7 @@ impl Scenario<'_> {
 }
 
 /// Scenarios that the checker must accept.
-const VALID: [Scenario<'static>; 10] = [
+const VALID: [Scenario<'static>; 9] = [
     Scenario { signals: &[all(HealthSignal::Alert, HealthLevel::Green, "member_down")], ..DEFAULT },
     // Signals may lag behind the clients within their grace periods, or be slightly ahead.
     Scenario {
@@ -118,19 +118,10 @@ const VALID: [Scenario<'static>; 10] = [
         ..DEFAULT
     },
     Scenario { signals: &[all(HealthSignal::Ready, HealthLevel::Red, "stopping")], ..DEFAULT },
-    // Only this replica fails, and it says why.
+    // Only this replica rejects pushes, because its disk is full.
     Scenario {
         fail: (5, 20),
-        signals: &[(HealthSignal::Alert, (5, 20), HealthLevel::Green, "behind")],
-        ..DEFAULT
-    },
-    // A hung disk is taken for a slow one at first.
-    Scenario {
-        fail: (5, 20),
-        signals: &[
-            (HealthSignal::Alert, (12, 20), HealthLevel::Red, "no_quorum"),
-            (HealthSignal::Status, (10, 20), HealthLevel::Red, "disk_stalled"),
-        ],
+        signals: &[(HealthSignal::Alert, (5, 20), HealthLevel::Green, "disk_full")],
         ..DEFAULT
     },
     // A new process does not know for how long pushes have failed.
@@ -161,8 +152,23 @@ pub(super) fn silent_alert(run: &Run) -> Option<Run> {
 
 /// Pushes fail everywhere, and the alert only warns about this replica.
 pub(super) fn outage_taken_for_local(run: &Run) -> Option<Run> {
-    let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "behind")];
+    let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "disk_full")];
     Some(Scenario { fail: (5, 20), others_accept: false, signals, ..DEFAULT }.append_to(run))
+}
+
+/// Pushes time out at one replica, and its alert only warns that it lags.
+pub(super) fn outage_taken_for_lag(run: &Run) -> Option<Run> {
+    let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "behind")];
+    Some(Scenario { fail: (5, 20), signals, ..DEFAULT }.append_to(run))
+}
+
+/// A hung disk stops all pushes, and the alert takes 7 s.
+pub(super) fn stall_with_late_alert(run: &Run) -> Option<Run> {
+    let signals = &[
+        (HealthSignal::Alert, (12, 20), HealthLevel::Red, "no_quorum"),
+        (HealthSignal::Status, (10, 20), HealthLevel::Red, "disk_stalled"),
+    ];
+    Some(Scenario { fail: (5, 20), signals, ..DEFAULT }.append_to(run))
 }
 
 /// A hung disk stops all pushes, and the alert remains a warning.

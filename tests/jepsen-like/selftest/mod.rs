@@ -137,7 +137,7 @@ const fn broken(
 /// `zones` decides groups with only PUTs, and `linearizable` the others.
 const BLACK_BOX: &str = "zones or linearizable";
 
-static BROKEN: [Broken; 68] = [
+static BROKEN: [Broken; 71] = [
     broken("stale_read", Style::Puts, mutate::stale_read, &["order_by_index", "zones"]),
     broken("stale_read_of_a_mix", Style::Mix, mutate::stale_read, &["order_by_index", BLACK_BOX]),
     broken("old_read", Style::Puts, mutate::old_read, &["order_by_index", "zones"]),
@@ -198,6 +198,7 @@ static BROKEN: [Broken; 68] = [
         evidence::wrong_status_without_majority,
         &["minority"],
     ),
+    broken("limit_without_majority", Style::Puts, evidence::limit_without_majority, &["minority"]),
     broken(
         "late_error_without_majority",
         Style::Puts,
@@ -266,6 +267,18 @@ static BROKEN: [Broken; 68] = [
         "outage_taken_for_local",
         Style::Puts,
         health_signals::outage_taken_for_local,
+        &["health_signals"],
+    ),
+    broken(
+        "outage_taken_for_lag",
+        Style::Puts,
+        health_signals::outage_taken_for_lag,
+        &["health_signals"],
+    ),
+    broken(
+        "stall_with_late_alert",
+        Style::Puts,
+        health_signals::stall_with_late_alert,
         &["health_signals"],
     ),
     broken(
