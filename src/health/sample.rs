@@ -1,22 +1,14 @@
-//! Collects one immutable sample of everything that health depends on.
+//! One immutable sample of everything that health depends on.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 use super::members::MemberStatus;
-use crate::fencing::{Mismatch, NodeState, Problem, ProcessTable};
-use crate::members::{effective_target, may_be_promoted};
-use crate::peers::{DISK_TIMEOUT, PeerTable, SLOW_DISK_COMMIT_TIMEOUT, Timing};
-use crate::quorum::slots::Policy;
+use crate::fencing::Mismatch;
+use crate::peers::Timing;
 use crate::quorum::{Fault, Quorum};
-use crate::raft::{DiskSpace, Observer, Raft};
 use crate::storage::ReplicaRef;
-use crate::telemetry::audit;
-use crate::time::clock::Clock;
-use crate::write::{Capacities, Capacity, Outcomes, Recent};
+use crate::write::{Capacity, Recent};
 
 /// Whether the disks have enough free space for pushes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,118 +102,5 @@ impl Sample {
     /// Why this replica does not count as up.
     pub(super) fn own_fault(&self) -> Option<Fault> {
         self.member(self.me)?.fault
-    }
-}
-
-/// How long a learner that awaits promotion reports not ready, so that a rolling restart does not
-/// continue with too few voters. If it is not promoted by then, it serves as a learner.
-const PROMOTION_WAIT_MAX: Duration = Duration::from_secs(30);
-
-/// The sources of a running replica's samples.
-pub(crate) struct Collector {
-    pub(crate) raft: Arc<Raft>,
-    pub(crate) observer: Arc<Observer>,
-    pub(crate) outcomes: Arc<Outcomes>,
-    pub(crate) table: Arc<PeerTable>,
-    pub(crate) processes: Arc<ProcessTable>,
-    pub(crate) space: Arc<DiskSpace>,
-    pub(crate) capacities: Capacities,
-    pub(crate) policy: Policy,
-    pub(crate) clock: Clock,
-    pub(crate) request_timeout: Duration,
-    /// Why the last request to join was rejected; empty if it was not.
-    pub(crate) join_error: Mutex<String>,
-}
-
-impl Collector {
-    /// Time since a heartbeat or a request last showed a leader with a quorum.
-    pub(crate) fn silence(&self) -> Option<Duration> {
-        self.raft.leaderless_for().into_iter().chain(self.outcomes.recent().since_contact).min()
-    }
-
-    pub(crate) fn sample(
-        &self,
-        state: &NodeState,
-        failure: Option<String>,
-        drain_reason: Option<&'static str>,
-    ) -> Sample {
-        let Collector { raft, observer, table, .. } = self;
-        let (status, silence, age) = (raft.status(), self.silence(), observer.started_at.elapsed());
-        let quorum = observer.quorum(&status);
-        let is_led = silence.is_some_and(|silence| silence < raft.timing.alive_for());
-        let members = self.members(
-            &status,
-            &Quorum { leader: quorum.leader.filter(|_| is_led), ..quorum.clone() },
-        );
-        let others = || quorum.members.iter().filter(|it| it.id != raft.me);
-        let other_accepts_pushes = others().any(|it| it.is_voter && table.can_accept_pushes(it.id));
-        let remote = status.leader.filter(|_| !status.is_leader());
-        let report = remote.and_then(|id| table.report(id).ok()).unwrap_or_default();
-        let lost = remote.filter(|id| members.iter().any(|it| it.id == *id && !it.reachable));
-        let lost_since = lost.and_then(|id| table.failing_since(id));
-        let has_slow_disk = members.iter().any(|it| table.links.has_slow_disk(it.id));
-        let expect = self.policy.expect;
-        Sample {
-            me: raft.me,
-            timing: raft.timing,
-            failure: failure.or_else(|| status.failure.clone()),
-            removed: match state.problem() {
-                Some(Problem::Removed(by)) => Some((by.clone(), state.removal_remedy())),
-                _ => None,
-            },
-            joining: quorum.member(raft.me).is_none().then(|| self.join_error.lock().clone()),
-            awaits_promotion: age < PROMOTION_WAIT_MAX
-                && !status.is_voter(raft.me)
-                && may_be_promoted(&status, expect),
-            drain_reason,
-            members,
-            target_voters: effective_target(status.members(), expect),
-            silence: silence.unwrap_or(age),
-            has_seen_leader: silence.is_some(),
-            leader_unreachable_for: lost_since.map_or(Duration::ZERO, |at| at.elapsed()),
-            own: self.outcomes.recent(),
-            commit_timeout: if has_slow_disk { SLOW_DISK_COMMIT_TIMEOUT } else { DISK_TIMEOUT },
-            request_timeout: self.request_timeout,
-            is_applying: raft.machine.is_applying(),
-            uncommitted: observer
-                .uncommitted()
-                .max(Duration::from_millis(report.uncommitted_ms.into())),
-            leader_is_slow: report.commits_slowly,
-            leader_lacks_quorum: report.lacks_quorum,
-            differing: table.with_agreement(false),
-            agreeing: table.with_agreement(true),
-            staleness: raft.staleness(),
-            is_late: table.links.is_late(raft.me),
-            disk: self.disk_state(&quorum, other_accepts_pushes),
-            memory: self.capacities.smallest().if_limited(),
-            is_unaudited: audit::forbids_changes(),
-            is_peer_port_open: state.options.host.as_ref().is_some_and(|it| it.is_peer_port_open()),
-            other_accepts_pushes,
-            rejecting: others()
-                .filter_map(|it| Some((it.id, table.push_reject_reason(it.id)?)))
-                .collect(),
-            recovery_hint: match state.problem() {
-                Some(Problem::Unrecoverable(recovery)) => Some(recovery.to_string()),
-                _ => None,
-            },
-            foreign: self.processes.foreign(),
-            quorum,
-        }
-    }
-
-    /// Combines the free disk space of this replica, the leader and the other voters.
-    fn disk_state(&self, quorum: &Quorum, other_has_space: bool) -> DiskState {
-        if !quorum.is_majority(|voter| voter.fault != Some(Fault::Space)) {
-            return DiskState::FullEverywhere;
-        }
-        let is_full = self.space.check().is_err();
-        let leader_is_full =
-            quorum.leader.and_then(|id| quorum.member(id)).map_or(is_full, |it| it.is_full);
-        let has_headroom = self.space.has_headroom();
-        match (leader_is_full, is_full) {
-            (true, _) if !has_headroom && !other_has_space => DiskState::FullEverywhere,
-            (_, true) => DiskState::FullHere,
-            _ => DiskState::Enough,
-        }
     }
 }
