@@ -18,13 +18,16 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     let committed = me.committed.map_or(0, |newest| newest.id.index);
     // No membership replaces that of an only voter unless its own log has the entry.
     let is_missing = |index: u64| me.is_only_voter() && index > me.last_index;
-    // A leader has all committed entries, unless an old copy of a disk helped to elect it.
-    let is_short_leader =
-        peer.is_leader() && peer.has_current_leader() && peer.last_index < committed;
+    // A leader has all committed entries and no successor, unless an old copy of a disk helped to elect it.
+    // A running replica may have met a successor since the peer responded.
+    let has_successor = !me.is_running() && peer.last_leader() < me.last_leader();
+    let is_old_leader = peer.is_leader()
+        && peer.has_current_leader()
+        && (peer.last_index < committed || peer.last_entry.is_some() && has_successor);
     let is_same_cluster = peer.cluster == me.cluster;
     let has_other_history =
         peer.has_diverged_from(me) || peer.history.continues(&me.history).is_some_and(is_missing);
-    if peer.contradicts || is_same_cluster && (has_other_history || is_short_leader) {
+    if peer.contradicts || is_same_cluster && (has_other_history || is_old_leader) {
         PeerLog::Diverged
     } else if !is_same_cluster || peer.membership.voter_ids().next().is_none() {
         PeerLog::Unknown

@@ -195,7 +195,6 @@ pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
 /// last met this replica. Their disks may be older copies that lack its last entries. Even acknowledged
 /// ones may not be marked as committed here.
 pub(crate) fn restarted_member(round: &ProbeRound) -> Option<&PeerInfo> {
-    let leader = |it: &PeerInfo| it.last_entry.map(|[term, node, _]| (term, node));
     let members = round.responding_members();
     let have_restarted = members.clone().all(|peer| peer.known_incarnation == 0);
     // Raft accepts no entries in place of committed ones, and gets none from a cluster that lacks this member.
@@ -206,7 +205,7 @@ pub(crate) fn restarted_member(round: &ProbeRound) -> Option<&PeerInfo> {
     };
     let later = members
         .filter(can_overwrite)
-        .filter(|peer| have_restarted && leader(peer) > leader(&round.me));
+        .filter(|peer| have_restarted && peer.last_leader() > round.me.last_leader());
     later.max_by_key(|peer| (peer.has_live_leader(), peer.last_entry))
 }
 

@@ -154,6 +154,23 @@ fn most_members_decide_which_entries_stay() {
     waits(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
 }
 
+/// The others were restored from copies that lack two elections, so their new term is below this log's.
+#[test]
+fn a_disk_with_a_later_term_than_the_leader_is_set_aside() {
+    let all = &[1, 2, 4];
+    let with_term = |term| {
+        let peer = |node| PeerInfo {
+            leader: Some(1),
+            last_entry: Some([term, 1, 60]),
+            ..peer_at(node, 60, all)
+        };
+        action_of_node_4(all, &[1, 2].map(peer))
+    };
+    assert_eq!(with_term(2), Action::Resume);
+    let why = Distrust::Contradicted("gate-1".into());
+    assert_eq!(with_term(1), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
+}
+
 #[test]
 fn a_follower_is_on_the_side_of_its_leader() {
     let all = &[1, 2, 4];
