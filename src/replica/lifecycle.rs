@@ -8,7 +8,10 @@ use tokio::time::Instant;
 use super::Replica;
 use crate::members::transfer::Cause;
 use crate::raft::Error;
-use crate::runtime::spawn;
+use crate::runtime::{spawn, spawn_blocking};
+
+/// How long a shutdown waits for its last, optional write.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Replica {
     /// Runs a task until the replica stops. The task's result ends the process.
@@ -88,9 +91,10 @@ impl Replica {
         }
         let Some(running) = self.inner.started.lock().await.clone() else { return Ok(()) };
         running.shutdown().await?;
-        let index = running.unacknowledged_after();
+        let (replica, index) = (self.clone(), running.unacknowledged_after());
+        let record = move || replica.local().update_metadata(|it| it.unacknowledged_after = index);
         // Without this record, the next start only keeps a copy that nobody needs.
-        drop(self.local().update_metadata(|meta| meta.unacknowledged_after = index));
+        drop(tokio::time::timeout(RECORD_TIMEOUT, spawn_blocking(record)).await);
         Ok(())
     }
 }

@@ -134,7 +134,7 @@ impl Starting {
         let incarnation = state.incarnation();
         let process = state.process;
         let route = Route { cluster, from, to: 0, incarnation, process };
-        let known = self.data_dir.peer_durable_indexes()?;
+        let known = in_place(|| self.data_dir.peer_durable_indexes())?;
         let table = Arc::clone(replica.peer_table());
         table.reset_members(&known, &state.metadata.memory_limits);
         let task = tokio::spawn(async move {
