@@ -1,7 +1,7 @@
 //! Runtime helpers: blocking work, tasks, randomness, pipelining, timers, watch channels and log throttling.
 //!
-//! In the simulator, event order and random values depend only on the seed. Async tasks never block
-//! on the disk.
+//! In the simulator, event order and random values depend only on the seed. Once a replica serves
+//! its peers, async tasks never block on the disk.
 
 pub(crate) mod blocking;
 mod log_throttle;
