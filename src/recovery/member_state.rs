@@ -41,7 +41,7 @@ impl PersistedMemberState {
         let was_member = was_member(recovered.identity.node, &memberships, committed);
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
         let last_id = last_log_id(&recovered.log).map_err(unreadable_entry)?;
-        let history = committed_history(&memberships, committed.min(Some(last_index)));
+        let history = committed_history(&memberships, committed.unwrap_or(0).min(last_index));
         let (_, membership) = memberships.pop().expect("the first is the applied membership");
         Ok(PersistedMemberState {
             last_index,
@@ -68,11 +68,12 @@ impl PersistedMemberState {
     }
 }
 
-fn committed_history(memberships: &[(u64, Membership)], committed: Option<u64>) -> History {
+/// The first membership counts before it is known to be committed, because no leader replaces index 0.
+fn committed_history(memberships: &[(u64, Membership)], committed: u64) -> History {
     let mut history = History::default();
     let ends = memberships.iter().skip(1).map(|(next, _)| next.saturating_sub(1)).chain([u64::MAX]);
     for ((first, membership), end) in memberships.iter().zip(ends) {
-        if let Some(committed) = committed.filter(|committed| committed >= first) {
+        if committed >= *first {
             history.add(*first, end.min(committed), membership);
         }
     }

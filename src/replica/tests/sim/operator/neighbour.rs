@@ -22,7 +22,8 @@ use crate::replica::tests::sim::net::NetConditions;
 use crate::replica::tests::sim::run_log::log_event;
 use crate::replica::tests::sim::world::{NODES, Node, World, address};
 use crate::replica::tests::sim::{
-    FORMING, Failure, RunStats, is_healthy, monitor, simulated, state, try_seeds, until,
+    FORMING, Failure, RunStats, assert_seeds, is_healthy, monitor, simulated, state, try_seeds,
+    until,
 };
 use crate::replica::tests::{id, push};
 use crate::storage::power::CrashKind;
@@ -40,6 +41,13 @@ const NAMES: [&str; NODES] = ["x", "y", "z"];
 #[ignore = "slow"]
 fn a_cluster_with_a_quorum_serves_whatever_its_neighbour_does() {
     try_seeds(run, SEEDS);
+}
+
+/// The disks are cloned before one of them has recorded any entry as committed.
+#[test]
+#[ignore = "slow"]
+fn a_disk_without_a_committed_entry_recognizes_its_clone() {
+    assert_seeds(run, 415_858_487_393..415_858_487_394);
 }
 
 fn run(seed: u64) -> Result<RunStats, Failure> {
