@@ -244,11 +244,6 @@ impl PeerInfo {
         self.leader == Some(self.node)
     }
 
-    /// The term and the node id of the leader that wrote its last entry.
-    pub(super) fn last_leader(&self) -> Option<(u64, u64)> {
-        self.last_entry.map(|[term, node, _]| (term, node))
-    }
-
     /// Whether the replica knows a leader that a quorum has acknowledged within `time`.
     pub(crate) fn has_leader_within(&self, time: Duration) -> bool {
         self.leader.is_some() && self.quorum_age < time

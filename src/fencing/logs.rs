@@ -19,11 +19,15 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     // No membership replaces that of an only voter unless its own log has the entry.
     let is_missing = |index: u64| me.is_only_voter() && index > me.last_index;
     // A leader has all committed entries and no successor, unless an old copy of a disk helped to elect it.
-    // A running replica may have met a successor since the peer responded.
-    let has_successor = !me.is_running() && peer.last_leader() < me.last_leader();
+    // A running replica may have met a successor since the peer responded, and a leader that has met this
+    // replica may have sent it entries that it is still writing.
+    let ends = peer.last_entry.zip(me.last_entry).filter(|_| !me.is_running());
+    let has_successor = ends.is_some_and(|(theirs, mine @ [term, leader, _])| {
+        theirs < if peer.known_incarnation == 0 { mine } else { [term, leader, 0] }
+    });
     let is_old_leader = peer.is_leader()
         && peer.has_current_leader()
-        && (peer.last_index < committed || peer.last_entry.is_some() && has_successor);
+        && (peer.last_index < committed || has_successor);
     let is_same_cluster = peer.cluster == me.cluster;
     let has_other_history =
         peer.has_diverged_from(me) || peer.history.continues(&me.history).is_some_and(is_missing);

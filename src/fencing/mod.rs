@@ -23,7 +23,9 @@ pub(crate) use info::{Mismatch, PeerInfo, labels_differ, sample_from_pb};
 pub(crate) use local::{LocalState, RecoveryRequest};
 pub(crate) use prober::{Probe, Prober, RaftPeers};
 pub(crate) use processes::ProcessTable;
-pub(crate) use reason::{Problem, Reason, Reset};
+pub(crate) use reason::{Distrust, Problem, Reason, Reset};
 pub(crate) use round::ProbeRound;
-pub(crate) use rules::{Action, check_recovery, decide, has_newer_candidate, restarted_member};
+pub(crate) use rules::{
+    Action, check_recovery, decide, has_newer_candidate, newest_member, unconfirmed_index,
+};
 pub(crate) use state::{ClusterOptions, Disk, NodeState, Phase, Watchdog};

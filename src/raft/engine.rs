@@ -20,6 +20,7 @@ use super::housekeeping::{Housekeeper, Policy};
 use super::link_monitor;
 use super::log::disk_monitor::DiskMonitor;
 use super::log::disk_space::DiskSpace;
+use super::log::guard::LogGuard;
 use super::network::Network;
 use super::node::Raft;
 use super::node::contact::ContactHistory;
@@ -106,6 +107,7 @@ impl Engine {
             store: store.clone(),
             snapshots: snapshots.clone(),
             incarnations: Incarnations::default(),
+            guard: LogGuard::default(),
         });
         let housekeeper =
             Housekeeper { raft: raft.clone(), space, store, logged, snapshots, policy };

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::election::exit::ExitDetector;
 use super::log::backpressure::{Unacknowledged, WAITING_APPENDS_MAX, make_room, wait_for_capacity};
+use super::log::guard::LogGuard;
 use super::log::store::LogStore;
 use super::network::followers::QUORUM_AGE_UNKNOWN;
 use super::network::snapshot_transfer;
@@ -39,6 +40,7 @@ pub(crate) struct Follower {
     pub(super) store: LogStore,
     pub(super) snapshots: Arc<Snapshots>,
     pub(crate) incarnations: Incarnations,
+    pub(crate) guard: LogGuard,
 }
 
 impl Follower {
@@ -97,6 +99,11 @@ impl Follower {
             if let Some(at) = at {
                 let commit = contact::commit_known_to(&request.vote, request.leader_commit);
                 self.raft.contact.record(LeaderContact { at, commit });
+            }
+            let applied = || self.raft.machine.last_applied().index_and_term().0;
+            if self.guard.rejects(&request, &self.store.log, applied) {
+                self.observer.table.request_probe();
+                return None;
             }
         }
         let is_needed = || self.observer.is_needed_for_quorum(&self.raft.status());

@@ -136,6 +136,9 @@ pub(crate) struct NodeMetadata {
     pub(crate) leader_marks: LeaderMarks,
     /// After a clean stop: this replica wrote the later entries as the leader, and acknowledged none of them.
     pub(crate) unacknowledged_after: Option<u64>,
+    /// The index of a batch that may have been acknowledged before all other members restarted, until it is
+    /// applied. Their disks may be older copies that lack it.
+    pub(crate) unconfirmed: Option<u64>,
 }
 
 impl NodeMetadata {
@@ -248,6 +251,7 @@ fn read_newer_fields(
     let format = fields.u32();
     metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
     metadata.unacknowledged_after = fields.u64().filter(|index| *index != u64::MAX);
+    metadata.unconfirmed = fields.u64().filter(|index| *index != u64::MAX);
     Some(metadata)
 }
 
@@ -308,6 +312,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     put_list(&mut out, &metadata.leader_marks.0.iter().copied().collect::<Vec<_>>(), entry);
     out.extend([upgraded.format; 2].map(u32::to_le_bytes).concat());
     out.extend(metadata.unacknowledged_after.unwrap_or(u64::MAX).to_le_bytes());
+    out.extend(metadata.unconfirmed.unwrap_or(u64::MAX).to_le_bytes());
     out
 }
 
@@ -361,6 +366,7 @@ mod tests {
             memory_limits: vec![(8, 1 << 27)],
             leader_marks: LeaderMarks([[2, 8, 40], [3, 9, 41]].into()),
             unacknowledged_after: Some(43),
+            unconfirmed: Some(44),
         }
     }
 
@@ -398,8 +404,8 @@ mod tests {
         (older.lineage.recovered_at, older.lineage.is_compared) = (Vec::new(), false);
         older.leader_marks = LeaderMarks::default();
         let mut rewritten = encode(&identity(), &older);
-        (older.upgraded, older.unacknowledged_after) = (None, None);
-        rewritten.truncate(rewritten.len() - size_of::<u32>() - size_of::<u64>());
+        (older.upgraded, older.unacknowledged_after, older.unconfirmed) = (None, None, None);
+        rewritten.truncate(rewritten.len() - size_of::<u32>() - 2 * size_of::<u64>());
         let mut of_0_5_0 = rewritten.clone();
         codec::append_checksum(&mut of_0_5_0);
         assert_eq!(parse(&of_0_5_0, &identity()), Some(older.clone()));

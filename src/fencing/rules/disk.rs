@@ -14,6 +14,7 @@ use crate::fencing::reason::{
     Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
 };
 use crate::fencing::round::ProbeRound;
+use crate::fencing::state::NodeState;
 use crate::limits::SET_ASIDE_KEPT_MAX;
 use crate::peers::{CALL_WAIT, SILENCE_WAIT};
 use crate::quorum::majority;
@@ -59,13 +60,7 @@ pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Act
     if let Some(unconfirmed) = unconfirmed(input, membership) {
         return Action::Wait(Reason::Unconfirmed(unconfirmed));
     }
-    // Only a member with a leader knows which entries have survived. Wait for one if the others can elect it.
-    let is_present = |id| input.round.responding_members().any(|it| it.node == id && !it.is_fenced);
-    let awaits_leader = restarted_member(input.round).is_some_and(|peer| !peer.has_live_leader())
-        && persisted.last_committed.is_none_or(|id| id.index < me.last_index)
-        && is_majority(membership, is_present)
-        && input.elapsed() < CALL_WAIT;
-    if awaits_leader { Action::Hold } else { Action::Resume }
+    Action::Resume
 }
 
 /// Decides for an untrusted disk: rejoin empty once the cluster has a leader, or else stay fenced.
@@ -191,22 +186,20 @@ pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
         && voters.any(|peer| !peer.is_fenced && peer.last_entry > round.me.last_entry)
 }
 
-/// The member with the newest log, if a later leader wrote it, and all members have restarted since they
-/// last met this replica. Their disks may be older copies that lack its last entries. Even acknowledged
-/// ones may not be marked as committed here.
-pub(crate) fn restarted_member(round: &ProbeRound) -> Option<&PeerInfo> {
-    let members = round.responding_members();
-    let have_restarted = members.clone().all(|peer| peer.known_incarnation == 0);
-    // Raft accepts no entries in place of committed ones, and gets none from a cluster that lacks this member.
-    let can_overwrite = |peer: &&PeerInfo| {
-        !peer.is_fenced
-            && !peer.conflicts_with(&round.me)
-            && peer.membership.get_node(&round.me.node).is_some()
-    };
-    let later = members
-        .filter(can_overwrite)
-        .filter(|peer| have_restarted && peer.last_leader() > round.me.last_leader());
-    later.max_by_key(|peer| (peer.has_live_leader(), peer.last_entry))
+/// Up to which index this log may have acknowledged entries that the others lack: if all members have
+/// restarted since they last met this replica, their disks may be older copies.
+pub(crate) fn unconfirmed_index(state: &NodeState, round: &ProbeRound) -> Option<u64> {
+    let have_restarted = round.responding_members().all(|peer| peer.known_incarnation == 0);
+    let last = state.metadata.unacknowledged_after.unwrap_or(round.me.last_index);
+    have_restarted.then_some(last).or(state.metadata.unconfirmed)
+}
+
+/// The member with the newest log, of those whose entries this replica would accept.
+pub(crate) fn newest_member(round: &ProbeRound) -> Option<&PeerInfo> {
+    let members =
+        round.responding_members().filter(|it| !it.is_fenced && !it.conflicts_with(&round.me));
+    let members = members.filter(|it| it.membership.get_node(&round.me.node).is_some());
+    members.max_by_key(|peer| (peer.has_live_leader(), peer.last_entry))
 }
 
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.

@@ -36,8 +36,8 @@
 //! 10. `disk`: A starting replica that was removed, or whose disk is corrupt, outdated or contradicted by the
 //!     others, stores that finding. It rejoins once a quorum continues without it. Any other resumes once a
 //!     majority has confirmed its disk. If no member runs yet, it first waits 3 s for all, and leaves the
-//!     election to the newest log. If the others have restarted and overwritten its last entries, it first
-//!     sets a copy of its state aside.
+//!     election to the newest log. If the others have restarted, it sets a copy of its state aside before
+//!     they overwrite its last entries.
 //! 11. `running`: A running replica stops Raft if two probes show that a copy of its disk has superseded it,
 //!     or that the other members contradict or outvote it.
 //!
@@ -75,7 +75,7 @@ use crate::instrument::fault_injection::{self, Bug};
 use crate::peers::{CallError, SILENCE_WAIT};
 use crate::raft::Member;
 
-pub(crate) use disk::{has_newer_candidate, restarted_member};
+pub(crate) use disk::{has_newer_candidate, newest_member, unconfirmed_index};
 pub(crate) use recover::check_recovery;
 
 /// What the supervisor does next.

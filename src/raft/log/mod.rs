@@ -6,6 +6,7 @@
 pub(crate) mod backpressure;
 pub(crate) mod disk_monitor;
 pub(crate) mod disk_space;
+pub(crate) mod guard;
 pub(crate) mod sample;
 pub(crate) mod store;
 pub(crate) mod tail;

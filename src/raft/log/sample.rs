@@ -19,12 +19,12 @@ const LOOKBACK_MAX: u64 = 32;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Sample {
     pub(crate) id: LogId,
-    /// The CRC-32 of the first [`PREFIX_BYTES`] of the batch.
+    /// The CRC-32 of the first [`PREFIX_BYTES`] of the batch; 0 matches any.
     pub(crate) crc: u32,
 }
 
 impl Sample {
-    fn from_entry(entry: &Entry) -> Option<Sample> {
+    pub(super) fn from_entry(entry: &Entry) -> Option<Sample> {
         let EntryPayload::Normal(command) = &entry.payload else { return None };
         let prefix = command.0.slice(..command.0.len().min(PREFIX_BYTES));
         Some(Sample { id: entry.log_id, crc: crc32fast::hash(&prefix) })
@@ -52,6 +52,7 @@ impl Sample {
             return Ok(false);
         }
         let here = entry_at(log, self.id.index)?;
-        Ok(here.is_some_and(|entry| Sample::from_entry(&entry) != Some(*self)))
+        let differs = |entry: &Entry| self.crc != 0 && Sample::from_entry(entry) != Some(*self);
+        Ok(here.is_some_and(|entry| entry.log_id != self.id || differs(&entry)))
     }
 }

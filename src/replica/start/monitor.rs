@@ -167,9 +167,11 @@ impl Monitor {
         let History(spans) = round.me.history.clone();
         let limits = self.replica.peer_table().memory_limits();
         let marks = running.raft.machine.leader_marks().merge(&stored.leader_marks);
+        let applied = running.raft.machine.digest().0;
         // Only a new membership needs storing. The log shows how long it has been in effect.
         let has_changed = round.me.history.newest() != stored.memberships.last().map(|it| it.first)
             || limits != stored.memory_limits
+            || stored.unconfirmed.is_some_and(|index| index <= applied)
             || is_due && marks != stored.leader_marks;
         let stored_addresses = Arc::clone(&self.stored_addresses);
         let addresses = Some(self.prober.known_addresses(&round.me))
@@ -191,6 +193,7 @@ impl Monitor {
                         it.memberships.clone_from(&spans);
                         it.memory_limits.clone_from(&limits);
                         it.leader_marks.clone_from(&marks);
+                        it.unconfirmed = it.unconfirmed.filter(|index| *index > applied);
                     });
                     log_store_error(&throttle, written);
                 }

@@ -144,6 +144,9 @@ impl Starting {
             }
             let (expect, tables) = (run.voters.expect, (table, Arc::clone(replica.processes())));
             let running = Running::start(recovered, run, route, tables).await?;
+            if let Some(index) = replica.state().metadata.unconfirmed {
+                running.engine.follower.guard.last.get_or_init(|| index);
+            }
             match first {
                 FirstAction::Follow => {}
                 FirstAction::AwaitCandidate => running.raft.postpone_election(CALL_WAIT),

@@ -9,21 +9,20 @@ use super::join;
 use super::monitor::Monitor;
 use super::starting::{DISK_FULL, FirstAction, Starting, close};
 use crate::fencing::{
-    Action, Disk, Phase, ProbeRound, Reason, RecoveryRequest, Reset, check_recovery, decide,
-    has_newer_candidate, restarted_member,
+    Action, Disk, Distrust, Phase, ProbeRound, Reason, RecoveryRequest, Reset, check_recovery,
+    decide, has_newer_candidate, newest_member, unconfirmed_index,
 };
 use crate::members::MembershipError;
 use crate::pb::v1;
 use crate::peers::{CALL_WAIT, Call, Lane, Route, incarnations};
+use crate::raft::log::guard::Conflict;
 use crate::raft::log::sample::Sample;
-use crate::raft::{Error, NodeId, convert, entry_id, raft_error};
+use crate::raft::{Error, NodeId, convert, raft_error};
 use crate::recovery::offline::{self, OfflineReplica};
 use crate::recovery::{Recovered, data_dir, unreadable_entry};
 use crate::runtime::random::random;
 use crate::runtime::{blocking, spawn};
-use crate::storage::{
-    DataDir, Identity, Lineage, NO_CLUSTER, PeerDurableIndexes, entries_conflict,
-};
+use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
 use crate::write::new_cluster_id;
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
@@ -34,8 +33,8 @@ pub(super) struct Supervisor {
     recovered: Option<Recovered>,
     /// The task that keeps this replica in the membership while Raft runs.
     announcing: Option<AbortOnDropHandle<()>>,
-    /// The last entry of the log when a copy of the state was set aside.
-    copied: Option<Sample>,
+    /// The unconfirmed index when a copy of the state was set aside.
+    copied: Option<u64>,
 }
 
 impl Supervisor {
@@ -80,6 +79,12 @@ impl Supervisor {
     async fn step(&mut self) -> Result<(), Error> {
         if matches!(self.starting.replica.state().disk, Disk::Unread(_)) {
             self.load().await?;
+        }
+        let running = self.starting.replica.maybe_running();
+        if let Some(conflict) =
+            running.and_then(|it| it.engine.follower.guard.conflict.get().copied())
+        {
+            return self.resolve(conflict).await;
         }
         // Taken first, so that the request is judged by probes that are newer than it.
         let recovery = self.starting.replica.local().next_recovery();
@@ -137,8 +142,8 @@ impl Supervisor {
             }
             Action::Reset(why) => self.reset(&why).await,
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
-            Action::Resume => match self.overwritten_entry(round).await? {
-                Some(last) => self.keep_copy(last).await,
+            Action::Resume => match self.check_unconfirmed(round).await? {
+                Some(conflict) => self.resolve(conflict).await,
                 None => self.resume(round).await,
             },
             Action::Join(cluster) => {
@@ -269,45 +274,45 @@ impl Supervisor {
         Ok(Ok(()))
     }
 
-    /// The last batch here that may have been acknowledged, if restarted members have another entry in its
-    /// place, or do not say.
-    async fn overwritten_entry(&self, round: &ProbeRound) -> Result<Option<Sample>, Error> {
-        let Some((peer, recovered)) = restarted_member(round).zip(self.recovered.as_ref()) else {
+    /// Records the last batch that the others may have lost, so that Raft guards it. Returns the conflict if
+    /// they have already committed another entry in its place, which a snapshot would hide.
+    async fn check_unconfirmed(&self, round: &ProbeRound) -> Result<Option<Conflict>, Error> {
+        let Starting { replica, run, .. } = &self.starting;
+        let log = unconfirmed_index(&replica.state(), round).zip(self.recovered.as_ref());
+        let last = log.map(|(index, it)| blocking::in_place(|| Sample::up_to(&it.log, index)));
+        let last = last.transpose().map_err(unreadable_entry)?.flatten();
+        let last =
+            last.filter(|it| round.me.committed != Some(*it) && self.copied != Some(it.id.index));
+        replica.local().update_metadata(|meta| meta.unconfirmed = last.map(|it| it.id.index))?;
+        let Some((last, peer)) = last.zip(newest_member(round)) else { return Ok(None) };
+        let connection = run.transport.connect(&peer.reached_at, Lane::Control);
+        let contradicts = async |committed_crc| {
+            let committed = Some(convert::log_id_to_pb(&last.id));
+            let request = v1::IdentifyRequest { committed, committed_crc, ..Default::default() };
+            let call = Call { route: Route::default(), timeout: CALL_WAIT };
+            connection.identify(call, request).await.is_ok_and(|it| it.contradicts)
+        };
+        if !contradicts(last.crc).await {
             return Ok(None);
-        };
-        let acknowledged = self.starting.replica.state().metadata.unacknowledged_after;
-        let index = acknowledged.unwrap_or(round.me.last_index);
-        let last = blocking::in_place(|| Sample::up_to(&recovered.log, index));
-        let last = last
-            .map_err(unreadable_entry)?
-            .filter(|it| ![round.me.committed, self.copied].contains(&Some(*it)));
-        let Some(Sample { id, crc: committed_crc }) = last else { return Ok(None) };
-        let request = v1::IdentifyRequest {
-            committed: Some(convert::log_id_to_pb(&id)),
-            committed_crc,
-            ..Default::default()
-        };
-        let connection = self.starting.run.transport.connect(&peer.reached_at, Lane::Control);
-        let response = connection
-            .identify(Call { route: Route::default(), timeout: CALL_WAIT }, request)
-            .await;
-        let is_cut = peer.last_entry.is_some_and(|theirs| entries_conflict(theirs, entry_id(id)));
-        Ok(last.filter(|_| is_cut || !response.is_ok_and(|it| !it.contradicts)))
+        }
+        Ok(Some(if contradicts(0).await { Conflict::OtherId } else { Conflict::SameId }))
     }
 
     /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,
     /// because a power failure of all replicas looks the same, and the quorum may need it.
-    async fn keep_copy(&mut self, last: Sample) -> Result<(), Error> {
-        match self.stage_new_cluster().await? {
-            Ok((staged, _)) => {
-                let copy =
-                    blocking::in_place(|| self.starting.data_dir.keep_staging_as_diverged(staged))?;
-                tracing::warn!(aside = %copy.display(), "the cluster has restarted without this replica's last changes; keeping a copy");
-                self.copied = Some(last);
-            }
-            Err(offline::Error::Replica(err)) => return Err(err),
-            Err(err) => return Err(Error::Failed(err.to_string())),
+    async fn resolve(&mut self, conflict: Conflict) -> Result<(), Error> {
+        if conflict == Conflict::SameId {
+            let why = Distrust::Contradicted("the leader".to_owned());
+            self.starting.replica.local().update_metadata(|meta| why.store(meta))?;
+            return self.stop().await.and(close(self.recovered.take()).await);
         }
+        let (staged, _) = self.stage_new_cluster().await?.map_err(|err| match err {
+            offline::Error::Replica(err) => err,
+            err => Error::Failed(err.to_string()),
+        })?;
+        let copy = blocking::in_place(|| self.starting.data_dir.keep_staging_as_diverged(staged))?;
+        tracing::warn!(aside = %copy.display(), "the cluster has restarted without this replica's last changes; keeping a copy");
+        self.copied = self.starting.replica.state().metadata.unconfirmed;
         Ok(())
     }
 

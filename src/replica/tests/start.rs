@@ -173,7 +173,10 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
 /// the push. Removing the record of the clean stop stands in for the crash.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_disk_keeps_a_copy_of_the_entries_that_restarted_members_have_overwritten() {
-    for (has_crashed, have_restarted) in [(true, true), (true, false), (false, true)] {
+    // With three lost pushes, the others have not committed the last one's index, so only Raft meets the conflict.
+    for (has_crashed, have_restarted, lost) in
+        [(true, true, 1), (true, true, 3), (true, false, 1), (false, true, 1)]
+    {
         let mut cluster = Cluster::new(THREE, 20_000).await;
         cluster.push("a", 1, "early", 1.0).await;
         let late = cluster.leader_among(THREE).await;
@@ -182,9 +185,11 @@ async fn a_late_disk_keeps_a_copy_of_the_entries_that_restarted_members_have_ove
         for other in &others {
             cluster.net.cut_replication(&address(late), &address(other));
         }
-        let deadline = Instant::now() + Duration::from_secs(1);
-        let change = Mutation::new(id(2), push("late", 1.0));
-        cluster.replica(late).propose(change, deadline).await.unwrap_err();
+        for number in 10..10 + lost {
+            let deadline = Instant::now() + Duration::from_millis(50);
+            let change = Mutation::new(id(number), push("late", 1.0));
+            cluster.replica(late).propose(change, deadline).await.unwrap_err();
+        }
         cluster.stop(late).await;
         if has_crashed {
             let disk = DataDir::lock(&cluster.node(late).dir.path().join("data")).unwrap();

@@ -154,21 +154,26 @@ fn most_members_decide_which_entries_stay() {
     waits(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
 }
 
-/// The others were restored from copies that lack two elections, so their new term is below this log's.
+/// The others were restored from copies that lack elections, so their new term is not above this log's.
 #[test]
-fn a_disk_with_a_later_term_than_the_leader_is_set_aside() {
+fn a_disk_that_is_ahead_of_the_leader_is_set_aside() {
     let all = &[1, 2, 4];
-    let with_term = |term| {
+    let beside = |term, index, known_incarnation| {
+        let last_entry = Some([term, 1, index]);
         let peer = |node| PeerInfo {
             leader: Some(1),
-            last_entry: Some([term, 1, 60]),
-            ..peer_at(node, 60, all)
+            last_entry,
+            known_incarnation,
+            ..peer_at(node, index, all)
         };
         action_of_node_4(all, &[1, 2].map(peer))
     };
-    assert_eq!(with_term(2), Action::Resume);
     let why = Distrust::Contradicted("gate-1".into());
-    assert_eq!(with_term(1), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
+    let reset = Action::Reset(Reset::Untrusted { why, is_redundant: false });
+    assert_eq!(beside(2, 60, 0), Action::Resume);
+    assert_eq!(beside(1, 60, 1), reset);
+    assert_eq!(beside(2, 49, 0), reset, "it leads the same term again");
+    assert_eq!(beside(2, 49, 1), Action::Resume, "it is still writing what it has sent");
 }
 
 #[test]
@@ -285,27 +290,25 @@ fn old_data_is_not_migrated_while_a_peer_runs_an_older_version() {
 }
 
 #[test]
-fn a_disk_with_unconfirmed_entries_lets_restarted_members_with_a_newer_log_elect_first() {
-    let me = stopped(1, OLD, THREE);
-    let newer = |node| {
-        let mut state = stopped(node, OLD, THREE);
-        change_log(&mut state, |log| log.last_leader = Some(LeaderId { term: 3, node_id: 2 }));
-        state
+fn the_last_entries_stay_unconfirmed_until_they_are_applied() {
+    let mut me = stopped(1, OLD, THREE);
+    let round = |me: &NodeState, peer| ProbeRound {
+        peers: [(2, peer)].into(),
+        ..ProbeRound::new(info(me), me.since)
     };
-    let (early, starting) = (Duration::from_secs(1), [2, 3].map(|node| info(&newer(node))));
-    assert_eq!(action(&me, &starting, &[], early), Action::Hold);
-    assert_eq!(action(&me, &starting, &[], LATE), Action::Resume);
-    assert_eq!(action(&me, &[2, 3].map(|node| led(newer(node))), &[], early), Action::Resume);
-    let round =
-        |peer| ProbeRound { peers: [(2, peer)].into(), ..ProbeRound::new(info(&me), me.since) };
-    assert!(restarted_member(&round(led(newer(2)))).is_some());
+    let restarted = || led(stopped(2, OLD, THREE));
+    let witness = || PeerInfo { known_incarnation: 1, ..restarted() };
+    assert_eq!(unconfirmed_index(&me, &round(&me, restarted())), Some(50));
+    assert_eq!(unconfirmed_index(&me, &round(&me, witness())), None);
+    me.metadata.unconfirmed = Some(49);
+    assert_eq!(unconfirmed_index(&me, &round(&me, witness())), Some(49), "after another crash");
+
+    assert!(newest_member(&round(&me, restarted())).is_some());
     // An old copy from when it was the only voter.
     assert!(
-        restarted_member(&round(PeerInfo { membership: membership(&[2]), ..led(newer(2)) }))
+        newest_member(&round(&me, PeerInfo { membership: membership(&[2]), ..restarted() }))
             .is_none()
     );
-    // The only other member needs this one for an election.
-    assert_eq!(action(&me, &[info(&running(newer(2)))], &[3], early), Action::Resume);
 }
 
 /// Between idle replicas, the age of the last heartbeat reaches one election timeout.

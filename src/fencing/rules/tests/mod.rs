@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Action, decide, restarted_member};
+use super::{Action, decide, newest_member, unconfirmed_index};
 use crate::fencing::info::{Contact, Mismatch, PeerInfo};
 use crate::fencing::processes::ProcessTable;
 use crate::fencing::round::{Cause, ProbeRound, SilentAddress};
