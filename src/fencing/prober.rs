@@ -190,8 +190,7 @@ impl Prober {
             };
             let failure = response.as_ref().err().cloned();
             raft.table.record_member(**id, &member.name, sent, response, raft.commit_index);
-            let name = member.address.clone();
-            let address = member.address.clone();
+            let (name, address) = (member.address.clone(), member.address.clone());
             let result = peer.ok_or_else(|| Cause::Call(failure.unwrap_or(CallError::Timeout)));
             ProbeResult { is_listed: self.join.contains(&name), name, address, result }
         });

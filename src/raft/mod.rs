@@ -26,7 +26,7 @@ pub(crate) use error::{Error, Unavailable, raft_error};
 pub(crate) use log::backpressure::{make_room, wait_for_capacity};
 pub(crate) use log::disk_monitor::DiskMonitor;
 pub(crate) use log::disk_space::DiskSpace;
-pub(crate) use log::store::{LogStore, known_committed, last_log_id, read_bytes_max};
+pub(crate) use log::store::{LogStore, known_committed, last_log_id, last_purged, read_bytes_max};
 pub(crate) use network::followers::QUORUM_AGE_UNKNOWN;
 pub(crate) use node::Raft;
 pub(crate) use node::leader::{Leader, LeaderPeer};

@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 
 use crate::group::{GroupStore, Restore};
-use crate::raft::{Error, LAST_APPLIED_KEY, LastApplied, convert, snapshots};
+use crate::raft::{Error, LAST_APPLIED_KEY, LastApplied, last_purged, snapshots};
 use crate::storage::{
     self, CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,
     Options as LogOptions, RaftLog, Snapshots as SnapshotDir, StateDb,
@@ -66,7 +66,9 @@ impl DiskContent {
         }
 
         let hash_key = identity.cluster;
-        let purged = log.purged_marker().map(|bytes| decode_purged(&bytes)).transpose()?;
+        let purged = last_purged(&log)
+            .map_err(undecodable("the purge marker of the log"))?
+            .map(|id| id.index);
         let is_log_intact = report.corruption.is_none() && report.lost_tail.is_none();
         let is_db_needed = !is_log_intact || newest.as_ref().map(|file| file.index) < purged;
         if is_db_needed {
@@ -86,7 +88,9 @@ impl DiskContent {
         let (checkpoint, db) = match (loaded, &newest) {
             (Some(checkpoint), _) => (checkpoint, db),
             // The database does not hold the recovered state, so it is rebuilt.
-            (_, Some(file)) => (from_snapshot(file, hash_key)?, None),
+            (_, Some(file)) => {
+                (from_snapshot(file, hash_key).map_err(undecodable("a snapshot"))?, None)
+            }
             // No checkpoint yet: both the state and the database are empty.
             (_, None) => {
                 let store = GroupStore::new(hash_key);
@@ -182,18 +186,13 @@ fn finish_checkpoint(restore: Restore, position: Option<Vec<u8>>) -> io::Result<
     Ok(Checkpoint { store: restore.finish().map_err(io::Error::other)?, last_applied })
 }
 
-fn from_snapshot(file: &storage::SnapshotFile, hash_key: [u8; 16]) -> Result<Checkpoint, Error> {
-    let store = snapshots::restore(file, hash_key)
-        .map_err(|source| Error::Decode { what: "a snapshot", source })?;
-    let last_applied = LastApplied::decode(&file.meta)
-        .map_err(|source| Error::Decode { what: "the position of a snapshot", source })?;
-    Ok(Checkpoint { store, last_applied })
+fn from_snapshot(file: &storage::SnapshotFile, hash_key: [u8; 16]) -> io::Result<Checkpoint> {
+    let store = snapshots::restore(file, hash_key)?;
+    Ok(Checkpoint { store, last_applied: LastApplied::decode(&file.meta)? })
 }
 
-fn decode_purged(marker: &[u8]) -> Result<u64, Error> {
-    let id = convert::decode_log_id(marker)
-        .map_err(|source| Error::Decode { what: "the purge marker of the log", source })?;
-    Ok(id.index)
+pub(super) fn undecodable(what: &'static str) -> impl Fn(io::Error) -> Error {
+    move |source| Error::Decode { what, source }
 }
 
 pub(super) fn describe_corruption(report: &storage::Recovered) -> String {

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::content::{Checkpoint, DiskContent, describe_corruption};
+use super::content::{Checkpoint, DiskContent, describe_corruption, undecodable};
 use super::data_dir::Options;
 use super::served::is_client_change;
 use crate::group::BatchFormat;
@@ -235,8 +235,7 @@ fn repair_log(
 /// has it on disk, which need not include this replica. Any conflicting tail was never committed.
 /// Writes a snapshot, because followers cannot get the skipped entries otherwise.
 fn advance_log(log: &RaftLog, checkpoint: &Checkpoint, snapshots: &Snapshots) -> Result<(), Error> {
-    let last =
-        last_log_id(log).map_err(|source| Error::Decode { what: "the last log entry", source })?;
+    let last = last_log_id(log).map_err(undecodable("the last log entry"))?;
     let ahead = checkpoint.last_applied.log_id.filter(|applied| last < Some(*applied));
     let Some(applied) = ahead else { return Ok(()) };
     tracing::info!(index = applied.index, "the state is ahead of the raft log; advancing the log");

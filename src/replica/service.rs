@@ -44,11 +44,11 @@ impl Service {
 
     /// Returns the running replica if the call is addressed to its node id.
     fn admit(&self, route: Route) -> Result<Arc<Running>, CallError> {
-        match route.to {
-            0 => {
-                Err(CallError::Refused("this call needs a target node id; report this bug".into()))
-            }
-            _ => self.admit_any(route),
+        let unaddressed = "this call needs a target node id; report this bug";
+        if route.to == 0 {
+            Err(CallError::Refused(unaddressed.into()))
+        } else {
+            self.admit_any(route)
         }
     }
 

@@ -19,7 +19,7 @@ use crate::raft::types::{TypeConfig, convert};
 
 pub(crate) struct Voter {
     pub(in crate::raft) raft: Arc<Raft>,
-    pub(in crate::raft) votes: Votes,
+    pub(crate) votes: Votes,
     pub(in crate::raft) disk: DiskMonitor,
     pub(crate) exits: ExitDetector,
 }
@@ -53,11 +53,6 @@ impl Voter {
             && (self.disk.latency().is_zero()
                 || self.raft.election_timer.try_support(request.vote.leader_id.node_id));
         VoteResponse { vote_granted, ..denied }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn newest_vote(&self) -> Option<crate::raft::types::Vote> {
-        self.votes.newest()
     }
 
     fn denial(&self) -> VoteResponse<TypeConfig> {

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use super::sample::Sample;
 use super::store::entry_at;
-use crate::raft::types::AppendRequest;
+use crate::raft::types::{AppendRequest, Entry};
 use crate::runtime::blocking;
 use crate::storage::RaftLog;
 
@@ -38,13 +38,9 @@ impl LogGuard {
             let id = entry.map(|it| it.log_id).or(request.prev_log_id);
             let id = id.filter(|id| id.index <= *last && id.index > applied())?;
             let own = blocking::in_place(|| entry_at(log, id.index)).ok()??;
-            let differs =
-                entry.is_some_and(|it| Sample::from_entry(it) != Sample::from_entry(&own));
-            if own.log_id == id {
-                differs.then_some(Conflict::SameId)
-            } else {
-                Some(Conflict::OtherId)
-            }
+            let other_id = (own.log_id != id).then_some(Conflict::OtherId);
+            let differs = |it: &&Entry| Sample::from_entry(it) != Sample::from_entry(&own);
+            other_id.or_else(|| entry.filter(differs).map(|_| Conflict::SameId))
         });
         conflict.map(|it| self.conflict.get_or_init(|| it)).is_some()
     }

@@ -141,7 +141,7 @@ fn unreadable(index: u64) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} cannot be read from the log"))
 }
 
-fn last_purged(log: &RaftLog) -> io::Result<Option<LogId>> {
+pub(crate) fn last_purged(log: &RaftLog) -> io::Result<Option<LogId>> {
     log.purged_marker().map(|bytes| convert::decode_log_id(&bytes)).transpose()
 }
 

@@ -76,16 +76,9 @@ impl Network {
     }
 
     fn connection(&self, target: u64, member: &Member, lane: Lane) -> Connection {
-        let network = self.clone();
-        let member = Arc::new(member.clone());
-        Connection {
-            network,
-            target,
-            member,
-            lane,
-            created_at: Instant::now(),
-            heartbeats: Mutex::default(),
-        }
+        let (network, member, created_at) =
+            (self.clone(), Arc::new(member.clone()), Instant::now());
+        Connection { network, target, member, lane, created_at, heartbeats: Mutex::default() }
     }
 }
 

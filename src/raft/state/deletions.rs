@@ -43,9 +43,7 @@ impl Deletions {
     }
 
     pub(super) fn get(&self, id: RequestId) -> Option<RemovedKeys> {
-        self.0
-            .iter()
-            .find(|(known, ..)| *known == id)
-            .map(|(_, removed, _)| RemovedKeys::clone(removed))
+        let (_, removed, _) = self.0.iter().find(|(known, ..)| *known == id)?;
+        Some(removed.clone())
     }
 }

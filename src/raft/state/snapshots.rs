@@ -53,14 +53,8 @@ impl Snapshots {
         cluster: [u8; 16],
         newest: Option<SnapshotFile>,
     ) -> Snapshots {
-        let intact = newest.into_iter().map(Arc::new).collect();
-        Snapshots {
-            directory,
-            cluster,
-            intact: Mutex::new(intact),
-            retry_at: Mutex::default(),
-            overhead: 0.into(),
-        }
+        let intact = Mutex::new(newest.into_iter().map(Arc::new).collect());
+        Snapshots { directory, cluster, intact, retry_at: Mutex::default(), overhead: 0.into() }
     }
 
     pub(crate) fn newest(&self) -> Option<SnapshotData> {

@@ -104,13 +104,8 @@ impl StateWriter {
     /// A writer without a thread or database.
     #[cfg(test)]
     pub(crate) fn absent() -> StateWriter {
-        let (commands, _) = sync_channel(COMMANDS_MAX);
-        StateWriter {
-            commands,
-            up: Arc::default(),
-            is_obsolete: Arc::default(),
-            thread: Arc::default(),
-        }
+        let (up, is_obsolete, thread) = Default::default();
+        StateWriter { commands: sync_channel(COMMANDS_MAX).0, up, is_obsolete, thread }
     }
 
     /// Whether the database is working.

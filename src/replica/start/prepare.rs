@@ -14,7 +14,7 @@ use crate::recovery::{PersistedMemberState, data_dir};
 use crate::replica::Replica;
 use crate::replica::read::Consistency;
 use crate::runtime::random::random;
-use crate::storage::{NO_CLUSTER, PeerDurableIndexes};
+use crate::storage::NO_CLUSTER;
 use crate::write::new_cluster_id;
 
 /// How often a slow start logs its progress.
@@ -39,7 +39,7 @@ impl Replica {
         let Options { storage, cluster, run } = options;
         let to_lock = storage.clone();
         let (data_dir, identity) = blocking(move || data_dir::lock(&to_lock)).await?;
-        let has_cluster = identity.cluster != NO_CLUSTER;
+        let known = (identity.cluster != NO_CLUSTER).then(|| data_dir.peer_durable_indexes());
         let standalone = || ClusterOptions { expect: 1, ..Default::default() };
         let state = NodeState {
             options: cluster.clone().unwrap_or_else(standalone),
@@ -47,11 +47,7 @@ impl Replica {
             process: random::<u64>().max(1),
             metadata: data_dir.metadata(&identity)?,
             identity,
-            disk: Disk::Unread(if has_cluster {
-                data_dir.peer_durable_indexes()?
-            } else {
-                PeerDurableIndexes::new()
-            }),
+            disk: Disk::Unread(known.transpose()?.unwrap_or_default()),
             irreplaceable: 0,
             phase: Phase::Loading,
             since: Instant::now(),

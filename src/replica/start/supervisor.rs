@@ -39,13 +39,8 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     pub(super) fn new(starting: Starting) -> Supervisor {
-        Supervisor {
-            monitor: Monitor::new(&starting),
-            starting,
-            recovered: None,
-            announcing: None,
-            copied: None,
-        }
+        let monitor = Monitor::new(&starting);
+        Supervisor { starting, monitor, recovered: None, announcing: None, copied: None }
     }
 
     /// Runs until a fatal error, and returns it.

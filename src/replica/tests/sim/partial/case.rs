@@ -162,7 +162,7 @@ impl Case {
 
 /// The term of a running replica.
 pub(in super::super) fn term(world: &World, index: usize) -> Option<u64> {
-    Some(world.replica(index)?.0.running().ok()?.engine.voter.newest_vote()?.leader_id.term)
+    Some(world.replica(index)?.0.running().ok()?.engine.voter.votes.newest()?.leader_id.term)
 }
 
 /// The leader of the newest term.
