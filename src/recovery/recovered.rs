@@ -14,7 +14,7 @@ use crate::group::BatchFormat;
 use crate::group::change::Batch;
 use crate::raft::{
     Entry, Error, LastApplied, LogStore, Machine, Membership, Payload, Snapshots, StateStore,
-    StateWriter, convert, decode, last_log_id, read_bytes_max, snapshots,
+    StateWriter, convert, decode, known_committed, last_log_id, read_bytes_max, snapshots,
 };
 use crate::storage::{self, DataDir, Identity, Kind, Options as LogOptions, RaftLog, Record};
 use crate::telemetry::Metrics;
@@ -52,6 +52,11 @@ impl Recovered {
         let snapshots = Arc::new(Snapshots::new(snapshots, identity.cluster, newest));
         repair_log(&log, &report, &checkpoint, &snapshots, &options.path)?;
         advance_log(&log, &checkpoint, &snapshots)?;
+        // The commit hint is written only with the next batch, so the state may be ahead of it.
+        let hint = known_committed(&log).map_err(unreadable_entry)?;
+        if let Some(applied) = checkpoint.last_applied.log_id.filter(|it| Some(*it) > hint) {
+            log.save_committed(convert::encode_log_id(&applied));
+        }
         if snapshots.newest().map(|file| file.index) < purged {
             // The snapshot that precedes the log is corrupt, and lagging followers need one.
             write_snapshot(&checkpoint, &snapshots)?;

@@ -175,3 +175,24 @@ async fn a_log_that_lags_behind_the_state_follows_it() {
         }
     }
 }
+
+/// Peers compare only committed entries, and a leader may overwrite the others.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_applied_entry_counts_as_committed_without_a_commit_hint() {
+    let at = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
+    let ((folder, lock), mut log, parts) = Stores.build().await.unwrap();
+    let entry = |index| Entry { log_id: at(index), payload: EntryPayload::Blank };
+    log.blocking_append((0..6).map(entry).collect::<Vec<_>>()).await.unwrap();
+    parts.writer.stop();
+    drop((log, parts));
+    let mut db = StateDb::recreate(&lock).unwrap();
+    let last_applied = LastApplied { log_id: Some(at(4)), ..LastApplied::default() };
+    write_all(&mut db, &GroupStore::new([7; 16]).view(), &last_applied, || false).unwrap();
+    db.flush().unwrap();
+    drop(db);
+
+    let identity = lock.identity().unwrap().unwrap();
+    let recovered = Recovered::open(lock, identity, &storage_in(&folder), &Metrics::new()).unwrap();
+    assert_eq!(crate::raft::known_committed(&recovered.log).unwrap(), Some(at(4)));
+    recovered.close();
+}
