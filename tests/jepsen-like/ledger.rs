@@ -109,7 +109,8 @@ const SCENARIOS: [Scenario; 21] = [
         kind: Kind::Set,
         seconds: SECONDS,
         ops_per_second: Some(HIGH_RATE),
-        snapshot_entries: None,
+        // The bug is in the log. A failed fsync of a snapshot would stop the replicas before the power cut.
+        snapshot_entries: Some(100_000),
         faults: Faults::Steps(failing_then_cut),
     },
     Scenario {
