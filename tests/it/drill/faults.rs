@@ -14,14 +14,17 @@ fn start(flags: &[&str]) -> Cluster {
     Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &["--cluster.enable-faults"], flags].concat())
 }
 
-/// Like a Service: each connection goes to the next replica, whether or not that is up.
-fn balancer(cluster: &Cluster) -> (Proxy, String) {
+/// Like a Service: each connection goes to the next replica, whether or not that is up. It counts
+/// the connections that were `refused`.
+fn balancer(cluster: &Cluster, refused: Arc<AtomicUsize>) -> (Proxy, String) {
     let replicas: Vec<_> = THREE.iter().map(|name| cluster.web_address(name)).collect();
     let (at, next) = (free_port(), Arc::new(AtomicUsize::new(0)));
     let proxy = Proxy::start(at, move |client, _| {
         let replica = &replicas[next.fetch_add(1, Ordering::Relaxed) % replicas.len()];
         if let Ok(server) = TcpStream::connect(replica) {
             relay(client, &server, |_| true, |_| true);
+        } else {
+            refused.fetch_add(1, Ordering::Relaxed);
         }
     });
     (proxy, format!("--endpoint={at}"))
@@ -31,7 +34,8 @@ fn balancer(cluster: &Cluster) -> (Proxy, String) {
 #[ignore = "slow"]
 fn a_drill_through_a_balancer_crashes_and_silences_replicas() {
     let mut cluster = start(&[]);
-    let (leader, (_balancer, endpoint)) = (cluster.leader(), balancer(&cluster));
+    let (leader, refused) = (cluster.leader(), Arc::new(AtomicUsize::new(0)));
+    let (_balancer, endpoint) = balancer(&cluster, Arc::clone(&refused));
     let running = RunningDrill::new(&[
         &endpoint,
         "--fault=kill,stop",
@@ -41,7 +45,10 @@ fn a_drill_through_a_balancer_crashes_and_silences_replicas() {
     ]);
     let (status, log) = cluster.until_stopped(leader);
     assert!(status.code() == Some(137) && !log.contains("transferring leadership"), "{log}");
-    cluster.leader();
+    // A restart can be faster than the next three pushes. The drill's probes are refused too.
+    eventually(WAIT_TIMEOUT, "failed pushes", || {
+        (refused.load(Ordering::Relaxed) >= 20).then_some(())
+    });
     cluster.start(leader);
     let result = report(&running.wait(), 0);
     let rounds = result["rounds"].as_array().unwrap();
