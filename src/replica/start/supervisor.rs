@@ -294,7 +294,8 @@ impl Supervisor {
     }
 
     /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,
-    /// because a power failure of all replicas looks the same, and the quorum may need it.
+    /// because a power failure of all replicas looks the same, and the quorum may need it. If an id was
+    /// reused, Raft would drop nothing, so the replica distrusts its disk and rejoins instead.
     async fn resolve(&mut self, conflict: Conflict) -> Result<(), Error> {
         if conflict == Conflict::SameId {
             let why = Distrust::Contradicted("the leader".to_owned());

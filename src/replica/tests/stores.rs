@@ -180,7 +180,7 @@ async fn a_log_that_lags_behind_the_state_follows_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_applied_entry_counts_as_committed_without_a_commit_hint() {
     let at = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
-    let ((folder, lock), mut log, parts) = Stores.build().await.unwrap();
+    let ((dir, lock), mut log, parts) = Stores.build().await.unwrap();
     let entry = |index| Entry { log_id: at(index), payload: EntryPayload::Blank };
     log.blocking_append((0..6).map(entry).collect::<Vec<_>>()).await.unwrap();
     parts.writer.stop();
@@ -192,7 +192,7 @@ async fn an_applied_entry_counts_as_committed_without_a_commit_hint() {
     drop(db);
 
     let identity = lock.identity().unwrap().unwrap();
-    let recovered = Recovered::open(lock, identity, &storage_in(&folder), &Metrics::new()).unwrap();
+    let recovered = Recovered::open(lock, identity, &storage_in(&dir), &Metrics::new()).unwrap();
     assert_eq!(crate::raft::known_committed(&recovered.log).unwrap(), Some(at(4)));
     recovered.close();
 }
