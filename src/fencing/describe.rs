@@ -30,7 +30,6 @@ impl NodeState {
             name: self.identity.name.clone(),
             address: self.options.address.clone(),
             process: self.process,
-
             node_name: self.options.node_name.clone(),
             tls_mode: self.options.tls_mode().to_owned(),
             label: self.options.label.clone(),

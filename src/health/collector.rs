@@ -133,7 +133,6 @@ impl Collector {
     /// The status of all members, sorted by name.
     fn members(&self, status: &Status, quorum: &Quorum) -> Vec<MemberStatus> {
         let membership = status.members();
-
         let mut members: Vec<_> =
             quorum.members.iter().filter_map(|it| self.member(status, quorum, it)).collect();
         members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));

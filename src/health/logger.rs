@@ -77,7 +77,6 @@ impl HealthLogger {
     fn is_due(&mut self, issue: HealthIssue, now: Instant) -> bool {
         let new = || TrackedIssue { since: now, logged_at: None };
         let tracked = self.issues.entry(issue).or_insert_with(new);
-
         let is_due = match tracked.logged_at {
             None => now - tracked.since >= LOG_DELAY,
             Some(logged_at) => now - logged_at >= REPEAT_INTERVAL,

@@ -190,7 +190,6 @@ impl Running {
     ) -> v1::IdentifyResponse {
         let Collector { observer, table, space, outcomes, .. } = &self.health;
         let status = self.raft.status();
-
         let membership = status.members();
         let (applied_index, digest) = self.raft.machine.digest();
         let applied = self.raft.machine.last_applied().index();

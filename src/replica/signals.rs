@@ -79,7 +79,6 @@ impl Replica {
             }
             None => status::without_cluster(&self.state(), self.processes()),
         };
-
         status.notices.extend(self.kubernetes_error().map(|text| {
             let remedy = "check the release's Role, and the pod's network path to the API server";
             Issue::notice("kubernetes_api", text, remedy)
@@ -155,7 +154,6 @@ impl Replica {
                         running.health.outcomes.record_read();
                     }
                 }
-
                 ticks.tick().await;
             }
         });

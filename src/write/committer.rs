@@ -289,7 +289,6 @@ impl Committer {
                 let (index, term) = (id.index, id.leader_id.term);
                 batch.span.set_log_id(index, term);
                 batch.failure = None;
-
                 let mut remarks = remarks.into_iter().peekable();
                 let applied = outcomes.into_iter().enumerate().map(|(at, outcome)| Applied {
                     outcome,

@@ -110,7 +110,6 @@ impl DowngradeWindow {
     /// The record to store; `None` while there is no agreed time.
     fn record(&self, time: &AgreedTime) -> Option<UpgradeRecord> {
         let format = BatchFormat::NEWEST.number();
-
         let term = time.raft.status().term;
         // A replica that joins during the window does not extend it.
         let joined = || {

@@ -88,7 +88,6 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
 /// Whether there is no sign that this disk holds acknowledged pushes that the cluster lacks.
 pub(super) fn is_redundant(input: &Input<'_>) -> bool {
     let me = input.me;
-
     let metadata = &input.state.metadata;
     (metadata.distrust_reason.is_empty() || metadata.is_old_copy)
         && !me.is_only_voter()
@@ -180,7 +179,6 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
 /// different times, an older one could win the election and discard acknowledged pushes.
 pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
     let is_voter = |peer: &&PeerInfo| peer.membership.voter_ids().any(|id| id == peer.node);
-
     let mut voters = round.responding_members().filter(is_voter);
     !voters.clone().any(PeerInfo::has_live_leader)
         && voters.any(|peer| !peer.is_fenced && peer.last_entry > round.me.last_entry)
@@ -232,7 +230,6 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
     // The leader comes first, as in an election: a deposed leader's log may be longer and still lack
     // acknowledged pushes. The name breaks a tie, so that all replicas choose the same disk.
-
     let eligible = disks.clone().filter(|it| !disks.clone().any(|other| it.is_overruled_by(other)));
     let best =
         eligible.max_by_key(|&it| (it.last_entry, !it.is_fenced, Reverse(&it.member.name)))?;
