@@ -154,8 +154,9 @@ pub(crate) enum Reset {
     Untrusted { why: Distrust, is_redundant: bool },
     #[error("it was removed from its cluster, as {0} reports")]
     Removed(String),
+    /// `covered_by` is the address of the recovered replica, if its log was as new as this one.
     #[error("{by} has recovered its cluster")]
-    Recovered { by: String, is_redundant: bool },
+    Recovered { by: String, covered_by: Option<String> },
     #[error("its node id may already be in use, and it holds no log")]
     KnownNodeId,
     #[error("its own cluster is empty, and it is configured for an existing one")]

@@ -42,8 +42,10 @@ fn join_successor(input: &Input<'_>) -> Option<Action> {
     (!has_leader && is_redundant(input) && !input.state.options.join.is_empty()).then(|| {
         let name = successor.member.name.clone();
         if input.is_live(successor) && !input.is_running() {
-            let is_redundant = covers(successor) && !descendants(input).any(|it| it.contradicts);
-            Action::Reset(Reset::Recovered { by: name, is_redundant })
+            // Only the replica that was recovered knows which leaders wrote the old log.
+            let origin = descendants(input).find(|it| it.member.name == it.lineage.name);
+            let covered_by = origin.filter(|it| covers(it)).map(|it| it.reached_at.clone());
+            Action::Reset(Reset::Recovered { by: name, covered_by })
         } else {
             Action::Fence(Reason::Recovered(name))
         }

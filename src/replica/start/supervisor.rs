@@ -135,7 +135,7 @@ impl Supervisor {
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
             }
-            Action::Reset(why) => self.reset(&why).await,
+            Action::Reset(why) => self.reset(&why, round.me.last_index).await,
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
             Action::Resume => match self.check_unconfirmed(round).await? {
                 Some(conflict) => self.resolve(conflict).await,
@@ -216,7 +216,17 @@ impl Supervisor {
     }
 
     /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
-    async fn reset(&mut self, why: &Reset) -> Result<(), Error> {
+    async fn reset(&mut self, why: &Reset, last: u64) -> Result<(), Error> {
+        let is_redundant = match why {
+            // The last batch may have been acknowledged although its commit is not recorded.
+            Reset::Recovered { covered_by: Some(peer), .. } => match self.batch_up_to(last)? {
+                Some(batch) => self.contradicts(peer, batch).await == Some(false),
+                None => true,
+            },
+            Reset::Recovered { covered_by: None, .. } => false,
+            Reset::Untrusted { is_redundant, .. } => *is_redundant,
+            Reset::Removed(_) | Reset::KnownNodeId | Reset::Unused => true,
+        };
         let Starting { replica, data_dir, storage, .. } = &self.starting;
         close(self.recovered.take()).await?;
         // An empty disk takes the configured name: the stored one may be that of the copied node.
@@ -236,12 +246,8 @@ impl Supervisor {
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
             Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),
-            Reset::Untrusted { is_redundant: false, .. }
-            | Reset::Recovered { is_redundant: false, .. } => DataDir::keep_as_diverged(&moved_to),
-            Reset::Untrusted { .. }
-            | Reset::Recovered { .. }
-            | Reset::KnownNodeId
-            | Reset::Unused => data_dir.keep_as_redundant(&moved_to),
+            _ if is_redundant => data_dir.keep_as_redundant(&moved_to),
+            _ => DataDir::keep_as_diverged(&moved_to),
         })?;
         Ok(())
     }
@@ -255,7 +261,6 @@ impl Supervisor {
             Ok(staged) => staged,
             Err(err) => {
                 tracing::error!(err = %err, "cannot create a new cluster; keeping the old one");
-
                 return Ok(Err(MembershipError::Permanent(err.to_string())));
             }
         };
@@ -272,25 +277,32 @@ impl Supervisor {
     /// Records the last batch that the others may have lost, so that Raft guards it. Returns the conflict if
     /// they have already committed another entry in its place, which a snapshot would hide.
     async fn check_unconfirmed(&self, round: &ProbeRound) -> Result<Option<Conflict>, Error> {
-        let Starting { replica, run, .. } = &self.starting;
-        let log = unconfirmed_index(&replica.state(), round).zip(self.recovered.as_ref());
-        let last = log.map(|(index, it)| blocking::in_place(|| Sample::up_to(&it.log, index)));
-        let last = last.transpose().map_err(unreadable_entry)?.flatten();
+        let replica = &self.starting.replica;
+        let index = unconfirmed_index(&replica.state(), round);
+        let last = index.map_or(Ok(None), |index| self.batch_up_to(index))?;
         let last =
             last.filter(|it| round.me.committed != Some(*it) && self.copied != Some(it.id.index));
         replica.local().update_metadata(|meta| meta.unconfirmed = last.map(|it| it.id.index))?;
         let Some((last, peer)) = last.zip(newest_member(round)) else { return Ok(None) };
-        let connection = run.transport.connect(&peer.reached_at, Lane::Control);
-        let contradicts = async |committed_crc| {
-            let committed = Some(convert::log_id_to_pb(&last.id));
-            let request = v1::IdentifyRequest { committed, committed_crc, ..Default::default() };
-            let call = Call { route: Route::default(), timeout: CALL_WAIT };
-            connection.identify(call, request).await.is_ok_and(|it| it.contradicts)
-        };
-        if !contradicts(last.crc).await {
+        if self.contradicts(&peer.reached_at, last).await != Some(true) {
             return Ok(None);
         }
-        Ok(Some(if contradicts(0).await { Conflict::OtherId } else { Conflict::SameId }))
+        let by_id = self.contradicts(&peer.reached_at, Sample { crc: 0, ..last }).await;
+        Ok(Some(if by_id == Some(true) { Conflict::OtherId } else { Conflict::SameId }))
+    }
+
+    fn batch_up_to(&self, index: u64) -> Result<Option<Sample>, Error> {
+        let read = |it: &Recovered| blocking::in_place(|| Sample::up_to(&it.log, index));
+        self.recovered.as_ref().map_or(Ok(None), read).map_err(unreadable_entry)
+    }
+
+    /// Whether a peer has committed another entry in the place of `batch`; `None` without a response.
+    async fn contradicts(&self, address: &str, batch: Sample) -> Option<bool> {
+        let (committed, committed_crc) = (Some(convert::log_id_to_pb(&batch.id)), batch.crc);
+        let request = v1::IdentifyRequest { committed, committed_crc, ..Default::default() };
+        let connection = self.starting.run.transport.connect(address, Lane::Control);
+        let call = Call { route: Route::default(), timeout: CALL_WAIT };
+        connection.identify(call, request).await.ok().map(|it| it.contradicts)
     }
 
     /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::ctl::ctl_ok;
+use crate::ctl::{ctl, ctl_ok};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::WAIT_TIMEOUT;
@@ -141,12 +141,20 @@ fn recover_as_advised(cluster: &Cluster, name: &str) {
 
 /// Copies the disks of g1 and g2, pushes the job `newest`, and later puts the copies back.
 fn roll_back_two(cluster: &mut Cluster) {
+    roll_back_two_by_terms(cluster, 0);
+}
+
+fn roll_back_two_by_terms(cluster: &mut Cluster, terms: usize) {
     let copies = ["g1", "g2"].map(|name| {
         let copy = stop_and_copy(cluster, name);
         cluster.start(name);
         cluster.until_ready(THREE);
         (name, copy)
     });
+    for _ in 0..terms {
+        let transfer = ["leader", "transfer", "--endpoint", &cluster.web_address("g3")];
+        eventually(WAIT_TIMEOUT, "the transfer", || ctl(&transfer).status.success().then_some(()));
+    }
     push(cluster, "g3", "newest", 20);
     cluster.assert_converged(THREE);
     std::thread::sleep(METADATA_DELAY);
@@ -219,9 +227,9 @@ fn snapshots_from_before_and_after_a_recovery_need_one_command() {
 }
 
 /// g1 and g2 serve on old copies, while g3 is down with the job `newest`.
-fn old_copies_serve(flags: &[&str]) -> Cluster {
+fn old_copies_serve(flags: &[&str], missed_terms: usize) -> Cluster {
     let mut cluster = Cluster::start_all(THREE, flags);
-    roll_back_two(&mut cluster);
+    roll_back_two_by_terms(&mut cluster, missed_terms);
     cluster.kill("g3");
     for name in ["g1", "g2"] {
         drop(std::fs::remove_file(cluster.data_dir(name).join("WITNESS")));
@@ -251,7 +259,7 @@ fn assert_importable(cluster: &Cluster, name: &str, job: &str) {
 #[test]
 #[ignore = "slow"]
 fn a_late_newest_disk_keeps_its_data_after_the_others_have_compacted_their_logs() {
-    let mut cluster = old_copies_serve(FLAGS);
+    let mut cluster = old_copies_serve(FLAGS, 0);
     compact_old_copies(&cluster);
     cluster.start("g3");
     assert_importable(&cluster, "g3", "newest");
@@ -260,7 +268,7 @@ fn a_late_newest_disk_keeps_its_data_after_the_others_have_compacted_their_logs(
 #[test]
 #[ignore = "slow"]
 fn a_newest_disk_keeps_its_data_if_it_starts_before_old_copies_that_have_served() {
-    let mut cluster = old_copies_serve(FLAGS);
+    let mut cluster = old_copies_serve(FLAGS, 0);
     compact_old_copies(&cluster);
     std::thread::sleep(METADATA_DELAY);
     cluster.kill("g1");
@@ -273,10 +281,8 @@ fn a_newest_disk_keeps_its_data_if_it_starts_before_old_copies_that_have_served(
     assert_importable(&cluster, "g3", "newest");
 }
 
-#[test]
-#[ignore = "slow"]
-fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
-    let mut cluster = old_copies_serve(&[]);
+fn recover_after_old_copies_have_served(missed_terms: usize) {
+    let mut cluster = old_copies_serve(&[], missed_terms);
     push(&cluster, "g1", "later", 1);
     cluster.assert_converged(&["g1", "g2"]);
     cluster.kill("g1");
@@ -291,8 +297,20 @@ fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
 
 #[test]
 #[ignore = "slow"]
+fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
+    recover_after_old_copies_have_served(0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn old_copies_with_an_earlier_term_raise_the_alert_for_their_last_push() {
+    recover_after_old_copies_have_served(4);
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_newest_disk_raises_the_alert_if_an_old_copy_with_a_later_term_was_recovered() {
-    let mut cluster = old_copies_serve(&[]);
+    let mut cluster = old_copies_serve(&[], 0);
     push(&cluster, "g1", "later", 40);
     std::thread::sleep(METADATA_DELAY);
     let newest = tempfile::tempdir().unwrap();

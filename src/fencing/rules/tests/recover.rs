@@ -89,7 +89,7 @@ fn an_old_copy_is_recovered_only_if_no_newer_disk_is_left() {
 fn a_disk_joins_a_recovered_cluster_only_if_the_recovery_is_final() {
     let mut diverged = stopped(1, OLD, THREE);
     Distrust::Outvoted("gate-3".to_owned()).store(&mut diverged.metadata);
-    for (me, index, is_compared, is_redundant) in [
+    for (me, index, is_compared, is_covered) in [
         (old_copy(1), 50, false, Some(true)),
         (old_copy(1), 49, true, Some(false)),
         (old_copy(1), 49, false, None),
@@ -103,10 +103,10 @@ fn a_disk_joins_a_recovered_cluster_only_if_the_recovery_is_final() {
         successor.metadata.lineage.is_compared = is_compared;
         let action = action(&me, &[led(successor), info(&old_copy(2))], &[], LATE);
         match action {
-            Action::Reset(Reset::Recovered { is_redundant: it, .. }) => {
-                assert_eq!(Some(it), is_redundant);
+            Action::Reset(Reset::Recovered { ref covered_by, .. }) => {
+                assert_eq!(Some(covered_by.is_some()), is_covered);
             }
-            _ => assert_eq!(None, is_redundant, "{action:?}"),
+            _ => assert_eq!(None, is_covered, "{action:?}"),
         }
         assert!(!format!("{action:?}").contains("RecoveryCandidate"), "{action:?}");
     }
