@@ -6,12 +6,14 @@ use std::time::Duration;
 use crate::ctl::{ctl, ctl_ok};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::WAIT_TIMEOUT;
+use crate::harness::process::{WAIT_TIMEOUT, quorumgate_command};
 use crate::support::tools::copy_dir;
 
 const FLAGS: &[&str] = &["--cluster.rejoin", "--storage.snapshot-entries=10"];
 /// Enough pushes for several snapshots, so that the log is compacted.
 const MANY: usize = 100;
+/// More terms than the elections on a busy machine add.
+const TERMS: usize = 5;
 /// A replica stores the leader changes and its peers' indexes every 5 s, and no signal shows when.
 const METADATA_DELAY: Duration = Duration::from_secs(8);
 
@@ -139,6 +141,13 @@ fn recover_as_advised(cluster: &Cluster, name: &str) {
     cluster.until_voters(THREE, THREE);
 }
 
+fn add_terms(cluster: &Cluster, at: &str, terms: usize) {
+    let transfer = ["leader", "transfer", "--endpoint", &cluster.web_address(at)];
+    for _ in 0..terms {
+        eventually(WAIT_TIMEOUT, "the transfer", || ctl(&transfer).status.success().then_some(()));
+    }
+}
+
 /// Copies the disks of g1 and g2, pushes the job `newest`, and later puts the copies back.
 fn roll_back_two(cluster: &mut Cluster) {
     roll_back_two_by_terms(cluster, 0);
@@ -151,10 +160,7 @@ fn roll_back_two_by_terms(cluster: &mut Cluster, terms: usize) {
         cluster.until_ready(THREE);
         (name, copy)
     });
-    for _ in 0..terms {
-        let transfer = ["leader", "transfer", "--endpoint", &cluster.web_address("g3")];
-        eventually(WAIT_TIMEOUT, "the transfer", || ctl(&transfer).status.success().then_some(()));
-    }
+    add_terms(cluster, "g3", terms);
     push(cluster, "g3", "newest", 20);
     cluster.assert_converged(THREE);
     std::thread::sleep(METADATA_DELAY);
@@ -281,15 +287,23 @@ fn a_newest_disk_keeps_its_data_if_it_starts_before_old_copies_that_have_served(
     assert_importable(&cluster, "g3", "newest");
 }
 
-fn recover_after_old_copies_have_served(missed_terms: usize) {
-    let mut cluster = old_copies_serve(&[], missed_terms);
-    push(&cluster, "g1", "later", 1);
+/// g1 and g2 crash just after they have acknowledged the job `later`. Then all three start.
+fn crash_old_copies_after_a_push(cluster: &mut Cluster) {
+    push(cluster, "g1", "later", 1);
     cluster.assert_converged(&["g1", "g2"]);
     cluster.kill("g1");
     cluster.kill("g2");
     for name in ["g3", "g1", "g2"] {
         cluster.start(name);
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
+    let mut cluster = old_copies_serve(&[], 0);
+    add_terms(&cluster, "g1", TERMS);
+    crash_old_copies_after_a_push(&mut cluster);
     recover_as_advised(&cluster, "g3");
     assert!(cluster.scrape("g3").contains("job=\"newest\""));
     assert_importable(&cluster, "g1", "later");
@@ -297,20 +311,27 @@ fn recover_after_old_copies_have_served(missed_terms: usize) {
 
 #[test]
 #[ignore = "slow"]
-fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
-    recover_after_old_copies_have_served(0);
-}
-
-#[test]
-#[ignore = "slow"]
 fn old_copies_with_an_earlier_term_raise_the_alert_for_their_last_push() {
-    recover_after_old_copies_have_served(4);
+    let mut cluster = old_copies_serve(&[], TERMS);
+    crash_old_copies_after_a_push(&mut cluster);
+    for name in ["g1", "g2"] {
+        cluster.server(name).wait_for_log("this disk is an old copy");
+    }
+    // `ctl recover` refuses if one of them has recorded the commit before the crash.
+    cluster.stop("g3");
+    let mut recover = quorumgate_command();
+    recover.args(["recover", "--force-new-cluster", "--storage.path"]).arg(cluster.data_dir("g3"));
+    let recovered = recover.output().unwrap();
+    assert!(recovered.status.success(), "{recovered:?}");
+    cluster.start("g3");
+    assert_importable(&cluster, "g1", "later");
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_newest_disk_raises_the_alert_if_an_old_copy_with_a_later_term_was_recovered() {
     let mut cluster = old_copies_serve(&[], 0);
+    add_terms(&cluster, "g1", TERMS);
     push(&cluster, "g1", "later", 40);
     std::thread::sleep(METADATA_DELAY);
     let newest = tempfile::tempdir().unwrap();
