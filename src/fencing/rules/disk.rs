@@ -162,7 +162,8 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
         && membership.voter_ids().any(is_awaited);
     let count = |voters: &BTreeSet<u64>| {
         let needed = if needs_all { voters.len() } else { majority(voters.len()) };
-        let confirmed = voters.intersection(&present).filter(|id| !needs_all || has_read(**id));
+        // Only a log that has been read can be compared with this one.
+        let confirmed = voters.intersection(&present).filter(|id| has_read(**id));
         (confirmed.count(), needed - usize::from(voters.contains(&me.node)))
     };
     let mut configs = membership.get_joint_config().iter().map(count);

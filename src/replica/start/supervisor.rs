@@ -14,7 +14,7 @@ use crate::fencing::{
 };
 use crate::members::MembershipError;
 use crate::pb::v1;
-use crate::peers::{CALL_WAIT, Call, Lane, Route, incarnations};
+use crate::peers::{CALL_WAIT, Call, CallError, Lane, Route, incarnations};
 use crate::raft::log::guard::Conflict;
 use crate::raft::log::sample::Sample;
 use crate::raft::{Error, NodeId, convert, raft_error};
@@ -137,10 +137,7 @@ impl Supervisor {
             }
             Action::Reset(why) => self.reset(&why, round.me.last_index).await,
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
-            Action::Resume => match self.check_unconfirmed(round).await? {
-                Some(conflict) => self.resolve(conflict).await,
-                None => self.resume(round).await,
-            },
+            Action::Resume => self.resume_unless_contradicted(round).await,
             Action::Join(cluster) => {
                 let lineages = round.in_cluster(cluster).filter(|peer| peer.initialized);
                 let lineage = lineages.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
@@ -218,12 +215,16 @@ impl Supervisor {
     /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
     async fn reset(&mut self, why: &Reset, last: u64) -> Result<(), Error> {
         let is_redundant = match why {
-            // The last batch may have been acknowledged although its commit is not recorded.
-            Reset::Recovered { covered_by: Some(peer), .. } => match self.batch_up_to(last)? {
-                Some(batch) => self.contradicts(peer, batch).await == Some(false),
-                None => true,
-            },
-            Reset::Recovered { covered_by: None, .. } => false,
+            Reset::Recovered { covered_by, .. } => {
+                // The last batch may have been acknowledged although its commit is not recorded.
+                let applied =
+                    self.recovered.as_ref().and_then(|it| it.machine.last_applied().log_id);
+                let last = self.batch_up_to(last)?.or(applied.map(|id| Sample { id, crc: 0 }));
+                match covered_by.as_ref().zip(last) {
+                    Some((origin, last)) => self.compare(origin, last).await == Ok(None),
+                    None => false,
+                }
+            }
             Reset::Untrusted { is_redundant, .. } => *is_redundant,
             Reset::Removed(_) | Reset::KnownNodeId | Reset::Unused => true,
         };
@@ -274,21 +275,23 @@ impl Supervisor {
         Ok(Ok(()))
     }
 
-    /// Records the last batch that the others may have lost, so that Raft guards it. Returns the conflict if
-    /// they have already committed another entry in its place, which a snapshot would hide.
-    async fn check_unconfirmed(&self, round: &ProbeRound) -> Result<Option<Conflict>, Error> {
+    /// Records the last batch that the others may have lost, so that Raft guards it. First asks whether they
+    /// have already committed another entry in its place, which a snapshot would hide.
+    async fn resume_unless_contradicted(&mut self, round: &ProbeRound) -> Result<(), Error> {
         let replica = &self.starting.replica;
         let index = unconfirmed_index(&replica.state(), round);
         let last = index.map_or(Ok(None), |index| self.batch_up_to(index))?;
         let last =
             last.filter(|it| round.me.committed != Some(*it) && self.copied != Some(it.id.index));
         replica.local().update_metadata(|meta| meta.unconfirmed = last.map(|it| it.id.index))?;
-        let Some((last, peer)) = last.zip(newest_member(round)) else { return Ok(None) };
-        if self.contradicts(&peer.reached_at, last).await != Some(true) {
-            return Ok(None);
+        let Some((last, peer)) = last.zip(newest_member(round)) else {
+            return self.resume(round).await;
+        };
+        match self.compare(&peer.reached_at, last).await {
+            Ok(Some(conflict)) => self.resolve(conflict).await,
+            Ok(None) => self.resume(round).await,
+            Err(_next_round_decides) => Ok(()),
         }
-        let by_id = self.contradicts(&peer.reached_at, Sample { crc: 0, ..last }).await;
-        Ok(Some(if by_id == Some(true) { Conflict::OtherId } else { Conflict::SameId }))
     }
 
     fn batch_up_to(&self, index: u64) -> Result<Option<Sample>, Error> {
@@ -296,13 +299,18 @@ impl Supervisor {
         self.recovered.as_ref().map_or(Ok(None), read).map_err(unreadable_entry)
     }
 
-    /// Whether a peer has committed another entry in the place of `batch`; `None` without a response.
-    async fn contradicts(&self, address: &str, batch: Sample) -> Option<bool> {
-        let (committed, committed_crc) = (Some(convert::log_id_to_pb(&batch.id)), batch.crc);
-        let request = v1::IdentifyRequest { committed, committed_crc, ..Default::default() };
+    /// Asks a peer whether it has committed another entry in the place of `batch`.
+    async fn compare(&self, address: &str, batch: Sample) -> Result<Option<Conflict>, CallError> {
         let connection = self.starting.run.transport.connect(address, Lane::Control);
-        let call = Call { route: Route::default(), timeout: CALL_WAIT };
-        connection.identify(call, request).await.ok().map(|it| it.contradicts)
+        let committed = Some(convert::log_id_to_pb(&batch.id));
+        for (committed_crc, conflict) in [(0, Conflict::OtherId), (batch.crc, Conflict::SameId)] {
+            let request = v1::IdentifyRequest { committed, committed_crc, ..Default::default() };
+            let call = Call { route: Route::default(), timeout: CALL_WAIT };
+            if connection.identify(call, request).await?.contradicts {
+                return Ok(Some(conflict));
+            }
+        }
+        Ok(None)
     }
 
     /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,

@@ -311,6 +311,14 @@ fn the_last_entries_stay_unconfirmed_until_they_are_applied() {
     );
 }
 
+#[test]
+fn a_member_confirms_a_disk_only_once_it_has_read_its_own() {
+    let (me, read) = (stopped(1, OLD, THREE), info(&stopped(2, OLD, THREE)));
+    let loading = PeerInfo { is_loading: true, initialized: false, ..read.clone() };
+    waits(&me, action(&me, &[loading], &[3], LATE), "0 of 1 other voters");
+    assert!(matches!(action(&me, &[read], &[3], LATE), Action::Resume));
+}
+
 /// Between idle replicas, the age of the last heartbeat reaches one election timeout.
 #[test]
 fn a_leader_stays_live_between_slow_heartbeats() {
