@@ -26,8 +26,8 @@ const ADDRESSES_MAX: usize = PEER_CONNECTIONS_MAX / 2;
 
 /// The input for one round of probes.
 pub(crate) struct Probe<'a> {
-    /// This replica's description: `sender` in wire form, `me` decoded.
-    pub(crate) sender: v1::IdentifyResponse,
+    /// Its `sender` is `me` in wire form. The prober fills in the rest.
+    pub(crate) request: v1::IdentifyRequest,
     pub(crate) me: PeerInfo,
     /// Whether to also resolve DNS names again and compare logs.
     pub(crate) is_full: bool,
@@ -104,24 +104,24 @@ impl Prober {
     }
 
     /// Probes the members, the addresses from `--cluster.join`, and the learned addresses.
-    pub(crate) async fn probe(&mut self, probe: Probe<'_>) -> ProbeRound {
+    pub(crate) async fn probe(&mut self, mut probe: Probe<'_>) -> ProbeRound {
         self.processes.set_local(&probe.me);
         self.refresh_targets(&probe).await;
         let sample = probe.me.committed.filter(|_| probe.is_full);
         let (applied_index, digest) = probe.raft.as_ref().map(|raft| raft.machine.digest()).unzip();
-        let request = v1::IdentifyRequest {
+        probe.request = v1::IdentifyRequest {
             committed: sample.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: sample.map_or(0, |sample| sample.crc),
             applied_index: applied_index.unwrap_or(0),
             digest: digest.map(|it| it.to_be_bytes().to_vec().into()).unwrap_or_default(),
-            sender: Some(probe.sender.clone()),
+            sender: probe.request.sender.take(),
             answered: self.responders.clone(),
         };
         let started_at = Instant::now();
         let (members, others, unresolved) = join3(
-            self.probe_members(&probe, &request),
-            self.probe_others(&probe, &request),
-            self.probe_unresolved(&probe, &request),
+            self.probe_members(&probe),
+            self.probe_others(&probe),
+            self.probe_unresolved(&probe),
         )
         .await;
         let mut round =
@@ -163,11 +163,7 @@ impl Prober {
     }
 
     /// Probes the other members over the connections that Raft uses.
-    async fn probe_members(
-        &self,
-        probe: &Probe<'_>,
-        request: &v1::IdentifyRequest,
-    ) -> Vec<ProbeResult> {
+    async fn probe_members(&self, probe: &Probe<'_>) -> Vec<ProbeResult> {
         let Some(raft) = &probe.raft else { return Vec::new() };
         // An empty membership means that Raft has none yet.
         if probe.me.membership.nodes().next().is_some() {
@@ -176,8 +172,9 @@ impl Prober {
         let sent = ProbeTime { at: Instant::now(), wall_clock: raft.clock.now() };
         let me = Arc::new(probe.me.clone());
         let others: Vec<_> = me.membership.nodes().filter(|(id, _)| **id != me.node).collect();
-        let calls =
-            others.iter().map(|(id, it)| probe_member(raft, &me, **id, &it.address, request));
+        let calls = others
+            .iter()
+            .map(|(id, it)| probe_member(raft, &me, **id, &it.address, &probe.request));
         // Record all at once, so that the agreed time never rests on only the faster clocks.
         let responses = others.iter().zip(join_all(calls).await);
         let results = responses.map(|((id, member), (peer, response))| {
@@ -198,11 +195,7 @@ impl Prober {
     }
 
     /// Probes the resolved addresses that `probe_members` does not cover.
-    async fn probe_others(
-        &self,
-        probe: &Probe<'_>,
-        request: &v1::IdentifyRequest,
-    ) -> Vec<ProbeResult> {
+    async fn probe_others(&self, probe: &Probe<'_>) -> Vec<ProbeResult> {
         let me = &probe.me;
         let mut results = Vec::new();
         let mut sockets = BTreeMap::new();
@@ -225,7 +218,7 @@ impl Prober {
         }
         let calls = sockets.into_iter().take(ADDRESSES_MAX).map(|(address, target)| async move {
             let (name, is_listed, socket) = target;
-            let response = self.probe_socket(probe, &socket, request.clone()).await;
+            let response = self.probe_socket(probe, &socket).await;
             let result = response.and_then(|pb| PeerInfo::from_pb(&pb, me)).map_err(Cause::Call);
             ProbeResult { name: name.clone(), address: address.clone(), is_listed, result }
         });
@@ -237,11 +230,7 @@ impl Prober {
     ///
     /// A response can confirm this replica's disk, but does not show where `--cluster.join` leads: the
     /// peer is not listed, and its name still counts as silent.
-    async fn probe_unresolved(
-        &self,
-        probe: &Probe<'_>,
-        request: &v1::IdentifyRequest,
-    ) -> Vec<ProbeResult> {
+    async fn probe_unresolved(&self, probe: &Probe<'_>) -> Vec<ProbeResult> {
         let me = &probe.me;
         if probe.raft.is_some() || !me.initialized {
             return Vec::new();
@@ -252,7 +241,7 @@ impl Prober {
             sockets.extend(by_address(name, known.remove(name).into_iter().flatten().collect()));
         }
         let calls = sockets.into_iter().take(ADDRESSES_MAX).map(|(address, socket)| async move {
-            let response = self.probe_socket(probe, &socket.to_string(), request.clone()).await;
+            let response = self.probe_socket(probe, &socket.to_string()).await;
             let result = Ok(PeerInfo::from_pb(&response.ok()?, me).ok()?);
             Some(ProbeResult { name: address.clone(), address, is_listed: false, result })
         });
@@ -267,10 +256,10 @@ impl Prober {
         &self,
         probe: &Probe<'_>,
         socket: &str,
-        request: v1::IdentifyRequest,
     ) -> Result<v1::IdentifyResponse, CallError> {
         let PeerInfo { node: from, incarnation, process, .. } = probe.me;
         let route = Route { from, incarnation, process, ..Route::default() };
+        let request = probe.request.clone();
         if let Some(raft) = &probe.raft {
             let call = Call { route, timeout: PROBE_TIMEOUT };
             let pool = raft.peers;

@@ -93,7 +93,8 @@ impl Monitor {
             clock: &running.time.clock,
             commit_index: running.raft.status().commit_index(),
         });
-        let mut round = self.prober.probe(Probe { sender, me, is_full, raft }).await;
+        let request = v1::IdentifyRequest { sender: Some(sender), ..Default::default() };
+        let mut round = self.prober.probe(Probe { request, me, is_full, raft }).await;
         if round.me.cluster != storage::NO_CLUSTER {
             self.prober.learn_addresses(&round, round.me.cluster);
         }
