@@ -73,7 +73,7 @@ impl Disk {
 
     /// Deletes quarantined data if the disk is at least half full.
     pub(crate) fn delete_quarantined(&self) {
-        if self.mounted.is_none() || self.free_bytes() > MEBIBYTES << 19 {
+        if self.mounted.is_none() || self.is_frozen() || self.free_bytes() > MEBIBYTES << 19 {
             return;
         }
         for entry in std::fs::read_dir(self.data()).into_iter().flatten().flatten() {
@@ -151,7 +151,8 @@ impl Disk {
     }
 
     /// Deletes the data directory.
-    pub(crate) fn wipe(&self) -> Result<(), String> {
+    pub(crate) fn wipe(&mut self) -> Result<(), String> {
+        self.unfreeze();
         let data = self.data();
         if !data.exists() {
             return Ok(());

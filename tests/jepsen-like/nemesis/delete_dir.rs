@@ -36,7 +36,7 @@ impl Nemesis for DeleteDataDir {
         world.excuse(self.hit.holder, &[number]);
         self.log_offset = world.replicas[number].log_output().len();
         self.pid = world.replicas[number].pid();
-        let disk = &world.replicas[number].disk;
+        let disk = &mut world.replicas[number].disk;
         eventually(DELETE_LIMIT, || disk.wipe().ok())
             .ok_or_else(|| "cannot delete the data directory".to_owned())?;
         Ok(Affected::on(vec![number]))
