@@ -219,8 +219,8 @@ impl Supervisor {
                 // The last batch may have been acknowledged although its commit is not recorded.
                 let applied =
                     self.recovered.as_ref().and_then(|it| it.machine.last_applied().log_id);
-                let last = self.batch_up_to(last)?.or(applied.map(|id| Sample { id, crc: 0 }));
-                match covered_by.as_ref().zip(last) {
+                let applied = applied.map(|id| Sample { id, crc: 0 });
+                match covered_by.as_ref().zip(self.batch_up_to(last)?.or(applied)) {
                     Some((origin, last)) => self.compare(origin, last).await == Ok(None),
                     None => false,
                 }
