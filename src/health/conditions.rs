@@ -94,8 +94,8 @@ fn outside_cluster(sample: &Sample) -> Option<Finding> {
         return Some(Finding::new(Removed, text, remedy));
     }
     let (why, is_silent) = (sample.joining.as_ref()?, sample.silence > sample.timing.alive_for());
-    // A joining replica that knows a leader can already forward requests.
-    if sample.quorum.leader.is_some() && !is_silent {
+    // A joining replica can forward requests once it has a membership with the leader's address.
+    if sample.leader().is_some() && outage(sample).is_none() {
         let text = "this replica is new, and does not have the state of its cluster yet";
         return Some(Finding::new(Behind, text, BEHIND_REMEDY));
     }

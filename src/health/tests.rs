@@ -241,7 +241,10 @@ fn local_issues_supersede_all_others() {
     let alone = Sample { joining: joins, ..lost() };
     check(&alone, "no_cluster", &["no label; start its other members"]);
     // Pushes work: the replica forwards them to the leader.
-    check(&Sample { silence: GRACE, ..alone.clone() }, "behind", &["does not have the state"]);
+    let forwards = Sample { joining: Some(String::new()), ..facts_of([1, 2, 3].map(member)) };
+    check(&forwards, "behind", &["does not have the state"]);
+    check(&Sample { members: Vec::new(), ..forwards.clone() }, "no_cluster", &["not a member"]);
+    check(&Sample { leader_lacks_quorum: true, ..forwards }, "no_cluster", &["not a member"]);
     check(&leaderless(Sample { silence: GRACE, ..alone }), "no_cluster", &["no label"]);
 }
 
