@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::case::Case;
 use super::{Finding, Guarantee, HealthLevel, HealthSample, HealthSignal};
-use crate::history::{Action, Op};
+use crate::history::{Action, Op, Outcome};
 
 pub(super) const NAME: &str = "health_signals";
 
@@ -74,6 +74,7 @@ impl PushOutcomes {
     fn new(replica: &str, case: &Case<'_>) -> PushOutcomes {
         let pushes = || {
             let ops = case.history.ops.iter().filter(|op| op.replica == replica && is_push(op));
+            let ops = ops.filter(|op| !is_over_limit(op));
             ops.map(|op| (Span { from: op.called, to: op.returned }, op.position().is_some()))
         };
         let mut pushes: Vec<Observation> = pushes().collect();
@@ -90,6 +91,12 @@ impl PushOutcomes {
 
 fn is_push(op: &Op) -> bool {
     matches!(op.action, Action::Put { .. } | Action::Post { .. } | Action::Inconsistent { .. })
+}
+
+/// A full store rejects a push for a limit, which is neither a success nor a failure.
+fn is_over_limit(op: &Op) -> bool {
+    matches!(&op.outcome, Outcome::Rejected(error)
+        if error.status == Some(507) && error.detail.contains("--limits.memory"))
 }
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
@@ -155,7 +162,7 @@ fn check_signal<'a>(
             HealthSignal::Ready => (4 * election).max(5 * SECOND) + UNREADY_WITHIN,
             _ => (2 * election).max(2 * SECOND) + REPORTED_WITHIN,
         };
-        if within(&clients.failing, grace) && !may_stay_ready(case, sample) {
+        if within(&clients.failing, grace) && !may_stay_ready(case, sample, grace) {
             checked += 1;
             if sample.level != HealthLevel::Red
                 && sample.called >= last_red + grace
@@ -180,13 +187,13 @@ fn describe(clients: &str, sample: &HealthSample) -> String {
 }
 
 /// Whether scrapes still succeed at the replica and no other replica accepts pushes either, so that
-/// taking it out of service would gain nothing.
-fn may_stay_ready(case: &Case<'_>, sample: &HealthSample) -> bool {
+/// taking it out of service would gain nothing. Its `grace` period then begins with the last such scrape.
+fn may_stay_ready(case: &Case<'_>, sample: &HealthSample, grace: u64) -> bool {
     if sample.signal != HealthSignal::Ready {
         return false;
     }
     let is_scrape = |op: &&Op| op.replica == sample.replica && op.action == Action::Scrape;
-    let mut scrapes = recent_ops(case, sample).filter(is_scrape).peekable();
+    let mut scrapes = recent_ops(case, sample, grace).filter(is_scrape).peekable();
     let scrapes_fail = scrapes.peek().is_some() && scrapes.all(|op| op.position().is_none());
     !scrapes_fail && !others_accept(case, sample)
 }
@@ -200,13 +207,17 @@ fn reports_own_full_disk(case: &Case<'_>, sample: &HealthSample) -> bool {
 }
 
 fn others_accept(case: &Case<'_>, sample: &HealthSample) -> bool {
-    recent_ops(case, sample)
+    recent_ops(case, sample, RECENT)
         .any(|op| op.replica != sample.replica && is_push(op) && op.position().is_some())
 }
 
-fn recent_ops<'a>(case: &'a Case<'_>, sample: &'a HealthSample) -> impl Iterator<Item = &'a Op> {
+fn recent_ops<'a>(
+    case: &'a Case<'_>,
+    sample: &'a HealthSample,
+    time: u64,
+) -> impl Iterator<Item = &'a Op> {
     let ops = case.history.ops.iter();
-    ops.filter(|op| op.returned + RECENT >= sample.called && op.called <= sample.returned)
+    ops.filter(move |op| op.returned + time >= sample.called && op.called <= sample.returned)
 }
 
 fn has_local_issue(sample: &HealthSample) -> bool {

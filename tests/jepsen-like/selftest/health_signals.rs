@@ -22,15 +22,24 @@ type Signal = (HealthSignal, Seconds, HealthLevel, &'static str);
 struct Scenario<'a> {
     /// When pushes fail; at other times they succeed.
     fail: Seconds,
-    scrapes_work: bool,
+    /// Until this second, scrapes succeed although pushes fail.
+    scrapes_until: u64,
+    /// Whether the failing pushes get 507 for the memory limit.
+    is_full: bool,
     others_accept: bool,
     signals: &'a [Signal],
     /// The second at which the process restarts.
     restart: u64,
 }
 
-const DEFAULT: Scenario<'static> =
-    Scenario { fail: (0, 0), scrapes_work: false, others_accept: true, signals: &[], restart: 99 };
+const DEFAULT: Scenario<'static> = Scenario {
+    fail: (0, 0),
+    scrapes_until: 0,
+    is_full: false,
+    others_accept: true,
+    signals: &[],
+    restart: 99,
+};
 
 const fn all(signal: HealthSignal, level: HealthLevel, reason: &'static str) -> Signal {
     (signal, (0, 30), level, reason)
@@ -52,10 +61,15 @@ impl Scenario<'_> {
             let (at, second) = (BEGIN + tenth * SECOND / 10, tenth / 10);
             let fails = self.fail.0 <= second && second < self.fail.1;
             let push = || Action::Put { group: Arc::from("health_signals"), cells: [].into() };
+            let mut own = op(at, "a", push(), !fails);
+            if fails && self.is_full {
+                let detail = "no room (--limits.memory)".to_owned();
+                own.outcome = Outcome::Rejected(OpError { status: Some(507), detail });
+            }
             history.ops.extend([
-                op(at, "a", push(), !fails),
+                own,
                 op(at + 1, "b", push(), self.others_accept),
-                op(at + 2, "a", Action::Scrape, !fails || self.scrapes_work),
+                op(at + 2, "a", Action::Scrape, !fails || second < self.scrapes_until),
             ]);
             for &(signal, (from, to), level, reason) in self.signals {
                 let lasts = from <= second && second < to;
@@ -77,7 +91,7 @@ impl Scenario<'_> {
 }
 
 /// Scenarios that the checker must accept.
-const VALID: [Scenario<'static>; 9] = [
+const VALID: [Scenario<'static>; 11] = [
     Scenario { signals: &[all(HealthSignal::Alert, HealthLevel::Green, "member_down")], ..DEFAULT },
     // Signals may lag behind the clients within their grace periods, or be slightly ahead.
     Scenario {
@@ -104,9 +118,24 @@ const VALID: [Scenario<'static>; 9] = [
     // Full disks everywhere.
     Scenario {
         fail: (5, 20),
-        scrapes_work: true,
+        scrapes_until: 30,
         others_accept: false,
         signals: &[all(HealthSignal::Ready, HealthLevel::Green, "")],
+        ..DEFAULT
+    },
+    // The leader can commit nothing, and later also loses its quorum for scrapes.
+    Scenario {
+        fail: (5, 25),
+        scrapes_until: 12,
+        others_accept: false,
+        signals: &[(HealthSignal::Ready, (18, 25), HealthLevel::Red, "leader")],
+        ..DEFAULT
+    },
+    // A full store.
+    Scenario {
+        fail: (5, 20),
+        is_full: true,
+        signals: &[all(HealthSignal::Alert, HealthLevel::Green, "memory_low")],
         ..DEFAULT
     },
     // The replica diverts traffic to healthier ones.
@@ -186,7 +215,7 @@ pub(super) fn silent_status(run: &Run) -> Option<Run> {
 /// The replica stays ready while its pushes fail and other replicas accept theirs.
 pub(super) fn ready_while_pushes_fail(run: &Run) -> Option<Run> {
     let signals = &[all(HealthSignal::Ready, HealthLevel::Green, "")];
-    Some(Scenario { fail: (5, 20), scrapes_work: true, signals, ..DEFAULT }.append_to(run))
+    Some(Scenario { fail: (5, 20), scrapes_until: 30, signals, ..DEFAULT }.append_to(run))
 }
 
 /// The replica stays ready while both pushes and scrapes fail.
