@@ -30,7 +30,8 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
         Some(stop) if before.is_suspect => return stop,
         stop => next.is_suspect = stop.is_some(),
     }
-    next.problem = problem(input, next.was_member).map(|problem| match &before.problem {
+    // In the round in which it joins, a response may be older than its membership.
+    next.problem = problem(input, before.was_member).map(|problem| match &before.problem {
         Some((Problem::Removed(_), since)) if matches!(problem, Problem::Removed(_)) => {
             (problem, *since)
         }

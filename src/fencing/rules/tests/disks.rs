@@ -133,6 +133,21 @@ fn a_peer_with_a_different_state_is_no_evidence_of_a_removal() {
     assert!(!is_removed(&[1]));
 }
 
+#[test]
+fn a_response_from_before_a_join_is_no_evidence_of_a_removal() {
+    let mut me = running(stopped(4, OLD, &[1, 2, 4]));
+    let mut round = ProbeRound::new(info(&me), me.since + LATE);
+    round.add(PeerInfo { leader: Some(1), ..peer_at(1, 49, &[1, 2]) });
+    let mut watchdog = Watchdog { was_member: false, ..me.watchdog().unwrap().clone() };
+    me.disk = Disk::InUse;
+    for is_removed in [false, true] {
+        me.phase = Phase::Running(watchdog);
+        let Action::Continue(next) = decide(&me, &round) else { panic!("Raft stops") };
+        assert_eq!(matches!(next.problem, Some((Problem::Removed(_), _))), is_removed);
+        watchdog = next;
+    }
+}
+
 /// A disk that was copied while it was the only voter elects itself leader.
 #[test]
 fn most_members_decide_which_entries_stay() {
