@@ -136,13 +136,16 @@ pub(crate) struct StateDigest {
     pub(crate) digest: String,
 }
 
+/// The purged and snapshot indexes never exceed the applied index.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct LogIndexes {
     pub(crate) purged_index: u64,
     pub(crate) snapshot_index: u64,
     pub(crate) committed_index: u64,
+    /// The index of the newest entry, or of the snapshot if that is newer.
     pub(crate) last_index: u64,
+    /// The term of the newest vote that is on disk.
     pub(crate) vote_term: u64,
 }
 

@@ -16,23 +16,18 @@ pub(crate) struct Finding {
 }
 
 impl Finding {
-    /// The finding for a replica that has no cluster yet. `waits_for` includes the remedy.
-    pub(crate) fn without_cluster(waits_for: &str) -> Finding {
-        Finding::new(HealthIssue::NoCluster, waits_for, "")
-    }
-
     /// The finding for recently seen replicas of other clusters, if there are any.
     pub(crate) fn from_foreign(replicas: &[(ReplicaRef, Mismatch)]) -> Option<Finding> {
         let (text, remedy) = messages::describe_foreign(replicas);
         (!replicas.is_empty()).then(|| Finding::new(HealthIssue::ForeignReplica, text, remedy))
     }
 
-    pub(super) fn new(
-        trouble: HealthIssue,
+    pub(crate) fn new(
+        issue: HealthIssue,
         text: impl Into<String>,
         remedy: impl Into<String>,
     ) -> Finding {
-        Finding { issue: trouble, text: text.into(), remedy: remedy.into() }
+        Finding { issue, text: text.into(), remedy: remedy.into() }
     }
 }
 

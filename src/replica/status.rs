@@ -4,30 +4,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::running::Running;
-use crate::api::cluster::{Failover, Heartbeats, Issue};
+use crate::api::cluster::{Failover, Heartbeats, Issue, LogIndexes, Waiting};
 use crate::fencing::{NodeState, Phase, ProcessTable};
 use crate::health::{Finding, MemberStatus, Role, Verdict};
 use crate::quorum::Fault;
 use crate::telemetry::{HealthIssue, StateGauges};
 use crate::write::{Capacity, UpgradePhase};
 
-/// The log positions of one replica. `purged` and `snapshot` never exceed the applied index. On a
-/// leader, all committed entries were in its log; a follower may have them from a snapshot.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct LogStatus {
-    /// Entries up to this index were removed by log compaction.
-    pub(crate) purged: u64,
-    /// The last index in the newest intact snapshot on this disk.
-    pub(crate) snapshot: u64,
-    pub(crate) committed: u64,
-    /// The index of the newest entry, or of the snapshot if that is newer.
-    pub(crate) last: u64,
-    /// The term of the newest vote that is on disk.
-    pub(crate) vote_term: u64,
-}
-
 /// The cluster status, as served by the API and shown by `ctl` and the web UI.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct ClusterStatus {
     /// The name of the reporting replica.
     pub(crate) replica: String,
@@ -42,7 +27,7 @@ pub(crate) struct ClusterStatus {
     /// A recent index and the digest at that index. All replicas use the same indexes.
     pub(crate) checkpoint: Option<(u64, u128)>,
     /// `None`: Raft is not running.
-    pub(crate) log: Option<LogStatus>,
+    pub(crate) log: Option<LogIndexes>,
     /// Whether a quorum follows a leader, and no health issue is critical.
     pub(crate) healthy: bool,
     /// How many voters the cluster aims for; 0: unlimited, or Raft is not running.
@@ -53,10 +38,7 @@ pub(crate) struct ClusterStatus {
     pub(crate) memory: Option<Capacity>,
     /// What this replica waits for, if Raft is not running.
     pub(crate) waits_for: Option<String>,
-    /// Its node id and peer address, if Raft is not running.
-    pub(crate) waits_at: Option<(u64, String)>,
-    /// Whether it has a fence that `ctl unfence` can lift.
-    pub(crate) fenced: bool,
+    pub(crate) waiting: Option<Waiting>,
     /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,
     pub(crate) notices: Vec<Issue>,
@@ -69,14 +51,14 @@ pub(crate) struct ClusterStatus {
 /// The status of a replica that runs Raft.
 pub(super) fn from_running(running: &Running, verdict: Verdict) -> ClusterStatus {
     // Read the lowest index first, so that they stay ordered while all of them advance.
-    let purged = running.log.purged_index();
-    let snapshot = running.snapshots.newest().map_or(0, |file| file.index);
+    let purged_index = running.log.purged_index();
+    let snapshot_index = running.snapshots.newest().map_or(0, |file| file.index);
     let (applied_index, digest) = running.raft.machine.digest();
     let status = running.raft.status();
-    let committed = status.commit_index();
-    let last = running.log.last_index().unwrap_or(0).max(snapshot);
+    let committed_index = status.commit_index();
+    let last_index = running.log.last_index().unwrap_or(0).max(snapshot_index);
     let vote_term = status.vote.leader_id.term;
-    let log = LogStatus { purged, snapshot, committed, last, vote_term };
+    let log = LogIndexes { purged_index, snapshot_index, committed_index, last_index, vote_term };
     let healthy = verdict.is_healthy();
     let Verdict { sample, conditions, leader, .. } = verdict;
     // A joining replica hears from the leader before it knows the members.
@@ -122,15 +104,15 @@ pub(super) fn heartbeats(running: &Running) -> Option<Heartbeats> {
 
 /// The status of a replica that is starting or fenced.
 pub(super) fn without_cluster(state: &NodeState, peers: &ProcessTable) -> ClusterStatus {
-    let mut troubles = vec![Finding::without_cluster(&state.wait_reason())];
+    let mut troubles = vec![Finding::new(HealthIssue::NoCluster, state.wait_reason(), "")];
     troubles.extend(Finding::from_foreign(&peers.foreign()));
+    let (id, address) = (state.identity.node, state.options.address.clone());
+    let fenced = state.fenced_by().is_some();
     ClusterStatus {
         replica: state.identity.name.clone(),
         cluster_id: state.persisted().map(|_| state.identity.cluster),
         waits_for: Some(state.wait_reason()),
-        waits_at: Some((state.identity.node, state.options.address.clone()))
-            .filter(|at| !at.1.is_empty()),
-        fenced: state.fenced_by().is_some(),
+        waiting: (!address.is_empty()).then_some(Waiting { fenced, id, address }),
         troubles,
         stored_members: stored_members(state, peers),
         ..ClusterStatus::default()

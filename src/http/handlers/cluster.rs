@@ -2,9 +2,7 @@
 
 use axum::extract::State;
 
-use crate::api::cluster::{
-    ClusterInfo, Issue, LogIndexes, Member, Memory, StateDigest, Upgrade, UpgradeState, Waiting,
-};
+use crate::api::cluster::{ClusterInfo, Issue, Member, Memory, StateDigest, Upgrade, UpgradeState};
 use crate::api::json;
 use crate::group::BatchFormat;
 use crate::health::{MemberStatus, Role};
@@ -34,13 +32,7 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
         applied_index: status.applied_index,
         digest: format!("{:032x}", status.digest),
         checkpoint: status.checkpoint.map(state_digest),
-        log: status.log.map(|log| LogIndexes {
-            purged_index: log.purged,
-            snapshot_index: log.snapshot,
-            committed_index: log.committed,
-            last_index: log.last,
-            vote_term: log.vote_term,
-        }),
+        log: status.log,
         healthy: status.healthy,
         voters_wanted: usize::try_from(status.voters_wanted).unwrap_or(0),
         failure_tolerance: status.failure_tolerance,
@@ -50,11 +42,7 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
             limit_bytes: it.limit.0,
         }),
         waits_for: status.waits_for,
-        waiting: status.waits_at.map(|(id, address)| Waiting {
-            fenced: status.fenced,
-            id,
-            address,
-        }),
+        waiting: status.waiting,
         troubles: issues.collect(),
         notices: status.notices,
         members: status.members.into_iter().map(member).collect(),
