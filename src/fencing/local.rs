@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::reason::{BootstrapBlocker, Reason};
+use super::reason::Reason;
 use super::state::{NodeState, Phase};
 use crate::group::change::Change;
 use crate::members::MembershipError;
@@ -157,8 +157,8 @@ impl NodeState {
     pub(crate) fn startup_summary(&self) -> String {
         match &self.phase {
             Phase::Loading | Phase::Joining | Phase::Running(_) => self.wait_reason(),
-            Phase::Discovering(Reason::Bootstrap(BootstrapBlocker::Count { here, .. })) => {
-                format!("found {} of {} replicas; see /-/ready", here.len(), self.options.expect)
+            Phase::Discovering(Reason::ReplicaCount(found, _)) => {
+                format!("found {found} of {} replicas; see /-/ready", self.options.expect)
             }
             Phase::Discovering(Reason::DiskFull) => "its disk is full; see /-/ready".to_owned(),
             Phase::Discovering(_) if self.fenced_by().is_none() => {

@@ -5,9 +5,7 @@
 use std::fmt;
 
 use super::info::Mismatch;
-use super::reason::{
-    BootstrapBlocker, Distrust, Reason, RecoveryCandidate, RejoinBlocker, Unconfirmed,
-};
+use super::reason::{Distrust, Reason, RecoveryCandidate, RejoinBlocker, Unconfirmed};
 use super::round::{Cause, SilentAddress};
 use super::state::{Disk, NodeState, Phase};
 use crate::limits::SET_ASIDE_KEPT_MAX;
@@ -100,7 +98,7 @@ impl NodeState {
             }
             Reason::Leaderless(peer) => leaderless(peer),
             Reason::NotNamed(by) => not_named(by),
-            Reason::Bootstrap(why) => bootstrap(why, self.options.expect),
+            Reason::ReplicaCount(_, why) | Reason::Bootstrap(why) => why.clone(),
         }
     }
 
@@ -244,49 +242,6 @@ fn not_named(by: &ReplicaRef) -> String {
     )
 }
 
-fn bootstrap(why: &BootstrapBlocker, expect: usize) -> String {
-    let rest = |names: &[String], silent: &[SilentAddress]| match (silent.is_empty(), names.len()) {
-        (false, _) => no_reply(silent),
-        (true, 1) => "--cluster.join resolves to this replica only".to_owned(),
-        (true, _) => "--cluster.join resolves to no other replicas".to_owned(),
-    };
-    match why {
-        BootstrapBlocker::NotExpected { here, silent } => format!(
-            "no peer belongs to a cluster to join, and without --cluster.bootstrap-expect none is \
-             formed; {}",
-            rest(here, silent)
-        ),
-        BootstrapBlocker::Count { here, silent } if here.len() < expect => {
-            let count = here.len();
-            let names = here.join(", ");
-            format!("{count} of {expect} replicas are here: {names}; {}", rest(here, silent))
-        }
-        BootstrapBlocker::Count { here, .. } => format!(
-            "{} replicas are here, not {expect}: {}. Stop those that do not belong, or correct \
-             --cluster.bootstrap-expect",
-            here.len(),
-            here.join(", ")
-        ),
-        BootstrapBlocker::SameName(members) => format!(
-            "several replicas have the same name (--cluster.name): {}; a data directory keeps its first \
-             name, so give each duplicate a new name and a new directory",
-            join(members, |member| format!("{} at {}", member.name, member.address))
-        ),
-        BootstrapBlocker::OtherExpect(peer, theirs) => {
-            format!("{peer} expects {theirs} replicas (--cluster.bootstrap-expect), not {expect}")
-        }
-        BootstrapBlocker::Silent(silent) => no_reply(silent),
-        BootstrapBlocker::PartialView(peer) => {
-            format!("{peer} does not see all of --cluster.join yet")
-        }
-        BootstrapBlocker::Adopted(peer) => format!(
-            "waiting for {peer} to form the cluster or to take a new node id; if this persists, move its \
-             data directory away"
-        ),
-        BootstrapBlocker::Founder(peer) => format!("waiting for {peer} to form the cluster"),
-    }
-}
-
 impl fmt::Display for RecoveryCandidate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let RecoveryCandidate { replica, last_index, unknown } = self;
@@ -337,7 +292,7 @@ impl fmt::Display for SilentAddress {
     }
 }
 
-fn no_reply(silent: &[SilentAddress]) -> String {
+pub(super) fn no_reply(silent: &[SilentAddress]) -> String {
     format!("no response from {}", join(silent, SilentAddress::to_string))
 }
 
@@ -347,7 +302,7 @@ fn locate(replica: &ReplicaRef) -> String {
 }
 
 /// Formats each item, and joins the results with semicolons.
-fn join<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
+pub(super) fn join<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
     items.iter().map(text).collect::<Vec<_>>().join("; ")
 }
 

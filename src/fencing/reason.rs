@@ -1,7 +1,6 @@
 //! Why a replica waits, is fenced, or cannot serve. `messages.rs` has the operator messages.
 
 use super::round::SilentAddress;
-use crate::raft::Member;
 use crate::storage::{Fence, NodeMetadata, ReplicaRef};
 
 /// Why a replica is not running Raft. A `String` is the name of a peer.
@@ -53,7 +52,10 @@ pub(crate) enum Reason {
     Leaderless(String),
     /// The peer's cluster is not the one that this replica is configured for.
     NotNamed(ReplicaRef),
-    Bootstrap(BootstrapBlocker),
+    /// More or fewer empty replicas respond than are expected to form a cluster.
+    ReplicaCount(usize, String),
+    /// Empty replicas do not form a cluster yet for another reason.
+    Bootstrap(String),
 }
 
 /// Why a disk must not be used again.
@@ -125,27 +127,6 @@ pub(crate) struct Unconfirmed {
     pub(crate) recovery: Option<RecoveryCandidate>,
 }
 
-/// Why empty replicas do not form a cluster yet.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum BootstrapBlocker {
-    /// `--cluster.bootstrap-expect` is 0. `here` has the names of the replicas, this one included.
-    NotExpected { here: Vec<String>, silent: Vec<SilentAddress> },
-    /// More or fewer replicas respond than expected.
-    Count { here: Vec<String>, silent: Vec<SilentAddress> },
-    /// These replicas share a name.
-    SameName(Vec<Member>),
-    /// The named peer has this other `--cluster.bootstrap-expect`.
-    OtherExpect(String, usize),
-    /// These `--cluster.join` addresses do not respond.
-    Silent(Vec<SilentAddress>),
-    /// The named peer does not see all the others yet.
-    PartialView(String),
-    /// The named peer had begun to join a cluster, and must take a new node id first.
-    Adopted(String),
-    /// The named peer has the lowest name, and will form the cluster.
-    Founder(String),
-}
-
 /// Why a replica moves its data to a set-aside directory and takes a new node id. `is_redundant`: whether
 /// the cluster is known to have every acknowledged push on the disk.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -154,7 +135,7 @@ pub(crate) enum Reset {
     Untrusted { why: Distrust, is_redundant: bool },
     #[error("it was removed from its cluster, as {0} reports")]
     Removed(String),
-    /// `covered_by` is the address of the recovered replica, if its log was as new as this one.
+    /// `covered_by` is the address of the recovered replica, if its log should include this one.
     #[error("{by} has recovered its cluster")]
     Recovered { by: String, covered_by: Option<String> },
     #[error("its node id may already be in use, and it holds no log")]

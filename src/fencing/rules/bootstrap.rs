@@ -10,7 +10,8 @@ use super::clusters::{store_fence, yielded};
 use super::identity::is_configured_for;
 use super::{Action, Input, Rule};
 use crate::fencing::info::PeerInfo;
-use crate::fencing::reason::{BootstrapBlocker, Reason, Reset};
+use crate::fencing::messages::{self, no_reply};
+use crate::fencing::reason::{Reason, Reset};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::peers::CALL_WAIT;
 use crate::storage::{FenceKind, NO_CLUSTER};
@@ -97,7 +98,7 @@ fn form(input: &Input<'_>) -> Action {
     let mut all: Vec<&PeerInfo> = input.round.listed().chain([me]).collect();
     all.sort_by_key(|peer| &peer.member.name);
     if let Some(why) = blocker(input, &all) {
-        return wait(why);
+        return Action::Wait(why);
     }
     // The replica had begun to join a cluster, but no peer has any of that cluster's log.
     if me.has_cluster_id {
@@ -105,38 +106,56 @@ fn form(input: &Input<'_>) -> Action {
     }
     // That peer's node id will change, so a cluster formed with the old id would lack a voter.
     if let Some(peer) = all.iter().find(|peer| peer.has_cluster_id) {
-        return wait(BootstrapBlocker::Adopted(peer.member.name.clone()));
+        return wait(format!(
+            "waiting for {} to form the cluster or to take a new node id; if this persists, move its \
+             data directory away",
+            peer.member.name
+        ));
     }
     match all.first().filter(|first| first.node != me.node) {
-        Some(first) => wait(BootstrapBlocker::Founder(first.member.name.clone())),
+        Some(first) => wait(format!("waiting for {} to form the cluster", first.member.name)),
         None => Action::Form(all.iter().map(|peer| (peer.node, peer.member.clone())).collect()),
     }
 }
 
 /// Why these replicas, sorted by name, cannot form a cluster.
-fn blocker(input: &Input<'_>, all: &[&PeerInfo]) -> Option<BootstrapBlocker> {
-    let me = input.me;
-    let silent = input.round.listed_silent();
-    let here: Vec<String> = all.iter().map(|peer| peer.member.name.clone()).collect();
-    if me.expect == 0 {
-        return Some(BootstrapBlocker::NotExpected { here, silent });
-    }
-    let is_repeated = |name: &String| here.iter().filter(|other| *other == name).count() > 1;
-    if here.iter().any(is_repeated) {
-        let alike = all.iter().filter(|peer| is_repeated(&peer.member.name));
-        return Some(BootstrapBlocker::SameName(alike.map(|peer| peer.member.clone()).collect()));
-    }
-    let other_expect = all.iter().find(|peer| peer.expect != me.expect);
-    if let Some(peer) = other_expect.filter(|_| all.len() >= me.expect) {
-        return Some(BootstrapBlocker::OtherExpect(peer.member.name.clone(), peer.expect));
-    }
-    if all.len() != me.expect {
-        return Some(BootstrapBlocker::Count { here, silent });
-    }
-    if !silent.is_empty() {
-        return Some(BootstrapBlocker::Silent(silent));
-    }
-    let nodes: BTreeSet<u64> = all.iter().map(|peer| peer.node).collect();
-    let partial = all.iter().find(|peer| peer.node != me.node && peer.sees != nodes)?;
-    Some(BootstrapBlocker::PartialView(partial.member.name.clone()))
+fn blocker(input: &Input<'_>, all: &[&PeerInfo]) -> Option<Reason> {
+    let (expect, found, silent) = (input.me.expect, all.len(), input.round.listed_silent());
+    let here: Vec<&str> = all.iter().map(|peer| peer.member.name.as_str()).collect();
+    let rest = match (silent.is_empty(), found) {
+        (false, _) => no_reply(&silent),
+        (true, 1) => "--cluster.join resolves to this replica only".to_owned(),
+        (true, _) => "--cluster.join resolves to no other replicas".to_owned(),
+    };
+    let is_repeated = |name: &str| here.iter().filter(|other| **other == name).count() > 1;
+    let alike: Vec<_> = all.iter().filter(|peer| is_repeated(&peer.member.name)).collect();
+    let names = here.join(", ");
+    Some(Reason::Bootstrap(if expect == 0 {
+        format!(
+            "no peer belongs to a cluster to join, and without --cluster.bootstrap-expect none is \
+             formed; {rest}"
+        )
+    } else if !alike.is_empty() {
+        format!(
+            "several replicas have the same name (--cluster.name): {}; a data directory keeps its first \
+             name, so give each duplicate a new name and a new directory",
+            messages::join(&alike, |it| format!("{} at {}", it.member.name, it.member.address))
+        )
+    } else if found < expect {
+        let why = format!("{found} of {expect} replicas are here: {names}; {rest}");
+        return Some(Reason::ReplicaCount(found, why));
+    } else if let Some(peer) = all.iter().find(|peer| peer.expect != expect) {
+        let (name, theirs) = (&peer.member.name, peer.expect);
+        format!("{name} expects {theirs} replicas (--cluster.bootstrap-expect), not {expect}")
+    } else if found > expect {
+        let remedy = "Stop those that do not belong, or correct --cluster.bootstrap-expect";
+        let why = format!("{found} replicas are here, not {expect}: {names}. {remedy}");
+        return Some(Reason::ReplicaCount(found, why));
+    } else if !silent.is_empty() {
+        rest
+    } else {
+        let nodes: BTreeSet<u64> = all.iter().map(|peer| peer.node).collect();
+        let partial = all.iter().find(|peer| peer.node != input.me.node && peer.sees != nodes)?;
+        format!("{} does not see all of --cluster.join yet", partial.member.name)
+    }))
 }
