@@ -45,6 +45,7 @@ impl NodeState {
             history: self.history().0,
             moves: self.metadata.moves.clone(),
             unserved_since: self.unserved_since(),
+            uncompared: self.metadata.uncompared.clone(),
             loading: self.phase == Phase::Loading,
             provisional: persisted.is_some_and(|it| self.is_provisional(&it.membership)),
             incarnation: self.incarnation(),

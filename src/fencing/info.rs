@@ -58,6 +58,8 @@ pub(crate) struct PeerInfo {
     pub(crate) moves: Vec<u64>,
     /// Its last log index when its address changed, if no client has written to its cluster since.
     pub(crate) unserved_since: Option<u64>,
+    /// See `NodeMetadata::uncompared`.
+    pub(crate) uncompared: Vec<u64>,
     /// Empty if it has no membership yet.
     pub(crate) membership: Membership,
     /// Whether it holds part of its cluster's log.
@@ -73,6 +75,7 @@ pub(crate) struct PeerInfo {
 
     /// The node id of the leader that it knows.
     pub(crate) leader: Option<u64>,
+    pub(crate) term: u64,
     /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(crate) quorum_age: Duration,
     /// In an idle cluster, `quorum_age` reaches this.
@@ -82,6 +85,8 @@ pub(crate) struct PeerInfo {
     pub(crate) last_entry: Option<EntryId>,
     /// A sample of the newest entry with changes that it knows to be committed.
     pub(crate) committed: Option<Sample>,
+    /// See `NodeMetadata::unconfirmed`. Known only for this replica.
+    pub(crate) unconfirmed: Option<u64>,
     /// The incarnation of its running Raft; 0 if Raft is not running.
     pub(crate) incarnation: u64,
     /// The incarnation with which Raft last started on its disk.
@@ -133,6 +138,7 @@ impl PeerInfo {
             history: History::default().merge(&pb.history),
             moves: pb.moves.clone(),
             unserved_since: pb.unserved_since,
+            uncompared: pb.uncompared.clone(),
             membership,
             initialized: pb.initialized,
             has_cluster_id: pb.adopted,
@@ -141,6 +147,7 @@ impl PeerInfo {
             is_provisional: pb.provisional,
             lineage,
             leader: Some(pb.leader_id).filter(|id| *id != 0),
+            term: pb.term,
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
             election_timeout: Duration::from_millis(pb.election_timeout_ms.into()),
             last_index: pb.last_log_index,
@@ -149,6 +156,7 @@ impl PeerInfo {
                 .zip(pb.last_log_leader)
                 .map(|(term, leader)| [term, leader, pb.last_log_index]),
             committed: sample_from_pb(pb.committed.as_ref(), pb.committed_crc),
+            unconfirmed: None,
             incarnation: pb.incarnation,
             last_incarnation: pb.lives,
             agrees_with: pb.agrees_with.iter().copied().collect(),
@@ -257,6 +265,10 @@ impl PeerInfo {
     /// Whether its leader has missed no heartbeats.
     pub(crate) fn has_current_leader(&self) -> bool {
         self.has_leader_within(CURRENT_LEADER_WITHIN.max(self.election_timeout))
+    }
+
+    pub(crate) fn is_current_leader(&self) -> bool {
+        self.is_leader() && self.has_current_leader()
     }
 
     /// Whether the replica runs Raft.

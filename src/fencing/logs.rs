@@ -1,6 +1,9 @@
 //! Compares a peer's log with this replica's. Pure.
 
+use std::collections::BTreeSet;
+
 use super::info::PeerInfo;
+use super::round::ProbeRound;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PeerLog {
@@ -25,9 +28,13 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     let has_successor = ends.is_some_and(|(theirs, mine @ [term, leader, _])| {
         theirs < if peer.known_incarnation == 0 { mine } else { [term, leader, 0] }
     });
-    let is_old_leader = peer.is_leader()
-        && peer.has_current_leader()
-        && (peer.last_index < committed || has_successor);
+    // Only a leader of the same term again can lack an entry that it sent before this replica started.
+    let lacks_own_entry = me.last_entry.is_some_and(|[term, leader, last]| {
+        (term, leader) == (peer.term, peer.node)
+            && me.unconfirmed.is_some_and(|index| peer.last_index < index && index <= last)
+    });
+    let is_old_leader = peer.is_current_leader()
+        && (peer.last_index < committed || has_successor || lacks_own_entry);
     let is_same_cluster = peer.cluster == me.cluster;
     let has_other_history =
         peer.has_diverged_from(me) || peer.history.continues(&me.history).is_some_and(is_missing);
@@ -40,6 +47,26 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     } else {
         PeerLog::Ahead
     }
+}
+
+/// The new value of `NodeMetadata::uncompared`: what any member lists, and all voters if this replica is
+/// about to start without a leader, less those that follow its leader.
+pub(crate) fn uncompared(round: &ProbeRound) -> Vec<u64> {
+    let (me, members) = (&round.me, round.responding_members());
+    let may_fork = !me.is_running() && !members.clone().any(PeerInfo::is_current_leader);
+    let listed = members.clone().chain([me]).flat_map(|it| it.uncompared.iter().copied());
+    let mut nodes: BTreeSet<u64> =
+        listed.chain(me.membership.voter_ids().filter(|_| may_fork)).collect();
+    let follows = |it: &&PeerInfo| {
+        (it.leader, it.term) == (me.leader, me.term)
+            && it.has_current_leader()
+            && it.last_entry <= me.last_entry
+            && !it.conflicts_with(me)
+    };
+    for member in members.filter(follows).chain([me]) {
+        nodes.remove(&member.node);
+    }
+    nodes.into_iter().collect()
 }
 
 impl PeerInfo {

@@ -21,6 +21,7 @@ pub(crate) mod state;
 
 pub(crate) use info::{Mismatch, PeerInfo, labels_differ, sample_from_pb};
 pub(crate) use local::{LocalState, RecoveryRequest};
+pub(crate) use logs::uncompared;
 pub(crate) use prober::{Probe, Prober, RaftPeers};
 pub(crate) use processes::ProcessTable;
 pub(crate) use reason::{Distrust, Problem, Reason, Reset};

@@ -139,6 +139,9 @@ pub(crate) struct NodeMetadata {
     /// The index of a batch that may have been acknowledged before all other members restarted, until it is
     /// applied. Their disks may be older copies that lack it.
     pub(crate) unconfirmed: Option<u64>,
+    /// The voters that have not been seen to follow a leader since a member started without one. If that
+    /// member's disk was an old copy, theirs may have other entries, even under the same log ids.
+    pub(crate) uncompared: Vec<u64>,
 }
 
 impl NodeMetadata {
@@ -252,6 +255,7 @@ fn read_newer_fields(
     metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
     metadata.unacknowledged_after = fields.u64().filter(|index| *index != u64::MAX);
     metadata.unconfirmed = fields.u64().filter(|index| *index != u64::MAX);
+    metadata.uncompared = read_list(fields, FieldReader::u64).unwrap_or_default();
     Some(metadata)
 }
 
@@ -313,6 +317,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     out.extend([upgraded.format; 2].map(u32::to_le_bytes).concat());
     out.extend(metadata.unacknowledged_after.unwrap_or(u64::MAX).to_le_bytes());
     out.extend(metadata.unconfirmed.unwrap_or(u64::MAX).to_le_bytes());
+    put_list(&mut out, &metadata.uncompared, |node| node.to_le_bytes().to_vec());
     out
 }
 
@@ -367,6 +372,7 @@ mod tests {
             leader_marks: LeaderMarks([[2, 8, 40], [3, 9, 41]].into()),
             unacknowledged_after: Some(43),
             unconfirmed: Some(44),
+            uncompared: vec![45],
         }
     }
 
@@ -402,10 +408,11 @@ mod tests {
         let mut older =
             NodeMetadata { memory_limits: Vec::new(), is_old_copy: false, ..metadata() };
         (older.lineage.recovered_at, older.lineage.is_compared) = (Vec::new(), false);
-        older.leader_marks = LeaderMarks::default();
+        (older.leader_marks, older.uncompared) = (LeaderMarks::default(), Vec::new());
         let mut rewritten = encode(&identity(), &older);
         (older.upgraded, older.unacknowledged_after, older.unconfirmed) = (None, None, None);
-        rewritten.truncate(rewritten.len() - size_of::<u32>() - 2 * size_of::<u64>());
+        rewritten
+            .truncate(rewritten.len() - size_of::<u32>() - 2 * size_of::<u64>() - size_of::<u16>());
         let mut of_0_5_0 = rewritten.clone();
         codec::append_checksum(&mut of_0_5_0);
         assert_eq!(parse(&of_0_5_0, &identity()), Some(older.clone()));

@@ -44,7 +44,11 @@ fn join_successor(input: &Input<'_>) -> Option<Action> {
         if input.is_live(successor) && !input.is_running() {
             // Only the replica that was recovered knows which leaders wrote the old log.
             let origin = descendants(input).find(|it| it.member.name == it.lineage.name);
-            let covered_by = origin.filter(|it| covers(it)).map(|it| it.reached_at.clone());
+            // Old copies may have forked the log under the same ids, on either side.
+            let may_have_forked =
+                descendants(input).chain([me]).any(|it| !it.uncompared.is_empty());
+            let covered_by =
+                origin.filter(|it| covers(it) && !may_have_forked).map(|it| it.reached_at.clone());
             Action::Reset(Reset::Recovered { by: name, covered_by })
         } else {
             Action::Fence(Reason::Recovered(name))

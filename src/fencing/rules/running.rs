@@ -65,9 +65,8 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
         return Some(Distrust::Contradicted(name(peer)));
     }
     // The leader does not resend entries that it believes are here, so this replica would be stuck.
-    let mut leaders = input.round.responding_members().filter(|peer| peer.is_leader());
-    let leader = leaders.find(|it| it.has_current_leader() && it.known_index > me.last_index);
-    leader.map(|leader| missing_entries(me, leader))
+    let mut leaders = input.round.responding_members().filter(|peer| peer.is_current_leader());
+    leaders.find(|it| it.known_index > me.last_index).map(|leader| missing_entries(me, leader))
 }
 
 /// The leader, if its log conflicts with this one and most responding members' logs do, too.

@@ -9,7 +9,7 @@ use crate::group::change::{Batch, Mutation};
 use crate::group::{BatchHeader, GroupStore, PushRules, RequestId, StateLimits};
 use crate::persistence::Contents;
 use crate::raft::log_id;
-use crate::storage::{Identity, LeaderMarks, Lineage};
+use crate::storage::{Identity, NodeMetadata};
 use crate::time::clock::Clock;
 use crate::{persistence, telemetry};
 
@@ -53,6 +53,5 @@ pub(super) fn initial_state(contents: Contents, identity: &Identity) -> InitialS
     drop(store.take_dirty());
 
     let applied = log_id(TERM, identity.node, last);
-    let leader_marks = LeaderMarks::default();
-    InitialState { store, applied, term: TERM, lineage: Lineage::default(), leader_marks }
+    InitialState { store, applied, term: TERM, metadata: NodeMetadata::default() }
 }

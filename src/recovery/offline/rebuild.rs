@@ -13,8 +13,8 @@ use crate::raft::{
 use crate::recovery::data_dir;
 use crate::runtime::random::random;
 use crate::storage::{
-    DataDir, Identity, LeaderMarks, Lineage, NodeMetadata, OnDurable, Options as LogOptions,
-    RaftLog, SnapshotFile, Snapshots as SnapshotDir,
+    DataDir, Identity, NodeMetadata, OnDurable, Options as LogOptions, RaftLog, SnapshotFile,
+    Snapshots as SnapshotDir,
 };
 
 /// The state that a new replica starts with.
@@ -25,9 +25,8 @@ pub(super) struct InitialState {
     pub(super) applied: LogId,
     /// The highest term in which any node is known to have voted.
     pub(super) term: u64,
-    /// Where the state comes from. It is not settled after an import from the Pushgateway.
-    pub(super) lineage: Lineage,
-    pub(super) leader_marks: LeaderMarks,
+    /// Where the state comes from. Its lineage is not settled after an import from the Pushgateway.
+    pub(super) metadata: NodeMetadata,
 }
 
 /// An identity with a new cluster id and a new node id.
@@ -61,7 +60,7 @@ pub(super) fn write(
     identity: &Identity,
     start: InitialState,
 ) -> Result<StateSummary, Error> {
-    let InitialState { store, applied, term, lineage, leader_marks } = start;
+    let InitialState { store, applied, term, mut metadata } = start;
     new.prepare()?;
     create_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
@@ -75,16 +74,10 @@ pub(super) fn write(
     let view = store.view();
     let written = snapshots.write(&view, &last_applied);
     let written = written.map_err(|source| ReplicaError::Write { what: "a snapshot", source })?;
-    let lineage = Lineage {
-        unserved: lineage.settled,
-        groups: view.group_count(),
-        name: identity.name.clone(),
-        ..lineage
-    };
-    new.write_metadata(
-        identity,
-        &NodeMetadata { lineage, leader_marks, ..NodeMetadata::default() },
-    )?;
+    metadata.lineage.unserved = metadata.lineage.settled;
+    metadata.lineage.groups = view.group_count();
+    metadata.lineage.name.clone_from(&identity.name);
+    new.write_metadata(identity, &metadata)?;
     // Verify before the old data is moved: this snapshot is the new replica's only data.
     SnapshotFile::verify(&written.path)?;
     new.write_identity(identity)?;

@@ -16,7 +16,8 @@ use crate::raft::{
 use crate::recovery::content::{Checkpoint, DiskContent};
 use crate::recovery::recovered::apply_log;
 use crate::storage::{
-    DataDir, Identity, Kind, Lineage, NO_CLUSTER, Options as LogOptions, TempCopy, lock_shared,
+    DataDir, Identity, Kind, Lineage, NO_CLUSTER, NodeMetadata, Options as LogOptions, TempCopy,
+    lock_shared,
 };
 use crate::telemetry::Metrics;
 
@@ -155,7 +156,9 @@ impl OfflineReplica {
         drop(machine);
         view.drain_items(|item| items.push(&item.key, &item.value)).map_err(inconsistent)?;
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        Ok((identity, InitialState { store, applied, term, lineage, leader_marks }))
+        let uncompared = stored.uncompared;
+        let metadata = NodeMetadata { lineage, leader_marks, uncompared, ..Default::default() };
+        Ok((identity, InitialState { store, applied, term, metadata }))
     }
 }
 

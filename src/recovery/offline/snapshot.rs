@@ -14,7 +14,7 @@ use crate::group::Restore;
 use crate::raft::LastApplied;
 use crate::recovery::served::BACKUP_JOB;
 use crate::storage::{
-    self, DataDir, Identity, LeaderMarks, Lineage, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared,
+    self, DataDir, Identity, Lineage, NO_CLUSTER, NodeMetadata, SnapshotFile, TempCopy, lock_shared,
 };
 
 /// A snapshot file whose checksums and state have been verified.
@@ -80,8 +80,8 @@ pub(super) fn read_state(source: &Path, identity: &Identity) -> Result<InitialSt
         // The source cluster's replicas may return with their old disks.
         let sources = summary.cluster.into_iter().collect();
         let lineage = Lineage { sources, settled: true, ..Lineage::default() };
-        let leader_marks = LeaderMarks::default();
-        Ok(InitialState { store, applied, term: applied.leader_id.term, lineage, leader_marks })
+        let metadata = NodeMetadata { lineage, ..NodeMetadata::default() };
+        Ok(InitialState { store, applied, term: applied.leader_id.term, metadata })
     })
 }
 
@@ -125,9 +125,9 @@ pub(crate) fn restore(
     };
     let sets_aside = must_set_aside(found, path, force)?;
     // The other members of this directory's former cluster may return as well.
-    start.lineage.settled |= !before.is_empty();
-    start.lineage.sources.extend(before);
-    start.lineage.replaces_sources = replace_cluster;
+    start.metadata.lineage.settled |= !before.is_empty();
+    start.metadata.lineage.sources.extend(before);
+    start.metadata.lineage.replaces_sources = replace_cluster;
     rebuild(&data_dir, sets_aside, identity, start)
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::starting::Starting;
-use crate::fencing::{PeerInfo, Probe, ProbeRound, Prober, RaftPeers, address_hints};
+use crate::fencing::{PeerInfo, Probe, ProbeRound, Prober, RaftPeers, address_hints, uncompared};
 use crate::pb::v1;
 use crate::peers::{
     DISCOVERY_INTERVAL, FULL_PROBE_EVERY, KnownAddresses, PROBE_INTERVAL, URGENT_PROBE_INTERVAL,
@@ -100,7 +100,9 @@ impl Monitor {
         }
         self.adopt_lineage(&round);
         // Read again, so that the log is at least as new as what the leader reported about it.
-        round.set_me(PeerInfo { committed, ..decode_description(&self.replica.describe())? });
+        let me = decode_description(&self.replica.describe())?;
+        let unconfirmed = self.replica.state().metadata.unconfirmed;
+        round.set_me(PeerInfo { committed, unconfirmed, ..me });
         if let Some(recovered) = recovered {
             check_samples(&recovered.log, &mut round).map_err(unreadable_entry)?;
         }
@@ -169,9 +171,11 @@ impl Monitor {
         let limits = self.replica.peer_table().memory_limits();
         let marks = running.raft.machine.leader_marks().merge(&stored.leader_marks);
         let applied = running.raft.machine.digest().0;
+        let uncompared = uncompared(round);
         // Only a new membership needs storing. The log shows how long it has been in effect.
         let has_changed = round.me.history.newest() != stored.memberships.last().map(|it| it.first)
             || limits != stored.memory_limits
+            || uncompared != stored.uncompared
             || stored.unconfirmed.is_some_and(|index| index <= applied)
             || is_due && marks != stored.leader_marks;
         let stored_addresses = Arc::clone(&self.stored_addresses);
@@ -194,6 +198,7 @@ impl Monitor {
                         it.memberships.clone_from(&spans);
                         it.memory_limits.clone_from(&limits);
                         it.leader_marks.clone_from(&marks);
+                        it.uncompared.clone_from(&uncompared);
                         it.unconfirmed = it.unconfirmed.filter(|index| *index > applied);
                     });
                     log_store_error(&throttle, written);

@@ -10,7 +10,7 @@ use super::monitor::Monitor;
 use super::starting::{DISK_FULL, FirstAction, Starting, close};
 use crate::fencing::{
     Action, Disk, Distrust, Phase, ProbeRound, Reason, RecoveryRequest, Reset, check_recovery,
-    decide, has_newer_candidate, newest_member, unconfirmed_index,
+    decide, has_newer_candidate, newest_member, uncompared, unconfirmed_index,
 };
 use crate::members::MembershipError;
 use crate::pb::v1;
@@ -395,6 +395,7 @@ impl Supervisor {
             (meta.incarnation, meta.fence, meta.unacknowledged_after) = (incarnation, None, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
             (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
+            meta.uncompared = uncompared(round);
             // Before the replica serves: after a crash, a changed flag must not count as the first one.
             if meta.bootstrap_expect == 0 {
                 meta.bootstrap_expect = self.starting.run.voters.expect as u64;

@@ -312,7 +312,48 @@ fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
 #[test]
 #[ignore = "slow"]
 fn old_copies_with_an_earlier_term_raise_the_alert_for_their_last_push() {
-    let mut cluster = old_copies_serve(&[], TERMS);
+    assert_last_push_survives_recovery(old_copies_serve(&[], TERMS));
+}
+
+#[test]
+#[ignore = "slow"]
+fn old_copies_raise_the_alert_if_their_last_push_has_an_id_of_the_recovered_log() {
+    /// Starts g1 and followers that never start an election. Returns g1's term.
+    fn elect_g1(cluster: &mut Cluster, followers: &[&'static str]) -> Option<u64> {
+        for name in followers {
+            cluster.start_with(name, &["--cluster.election-timeout=10s"]);
+        }
+        cluster.start("g1");
+        cluster.until_ready(&["g1", "g2"]);
+        assert_eq!(cluster.leader_among(&["g1", "g2"]), "g1");
+        cluster.status("g1")["term"].as_u64()
+    }
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    push(&cluster, "g1", "first", 1);
+    cluster.assert_converged(THREE);
+    let leader = cluster.leader();
+    // The leader goes last, so that no election changes a term.
+    THREE.iter().filter(|it| **it != leader).chain([&leader]).for_each(|name| cluster.kill(name));
+    let copies = ["g1", "g2"].map(|name| {
+        let copy = cluster.data_dir(name).with_extension("copy");
+        copy_dir(&cluster.data_dir(name), &copy).unwrap();
+        (name, copy)
+    });
+    let term = elect_g1(&mut cluster, &["g2", "g3"]).unwrap();
+    push(&cluster, "g1", "newest", 20);
+    cluster.assert_converged(THREE);
+    std::thread::sleep(METADATA_DELAY);
+    cluster.kill("g3");
+    for (name, copy) in copies {
+        cluster.kill(name);
+        restore_copy(&cluster, name, copy);
+    }
+    assert_eq!(elect_g1(&mut cluster, &["g2"]), Some(term));
+    assert_last_push_survives_recovery(cluster);
+}
+
+/// The old copies g1 and g2 accept one more push, and then join a cluster that is recovered from g3.
+fn assert_last_push_survives_recovery(mut cluster: Cluster) {
     crash_old_copies_after_a_push(&mut cluster);
     for name in ["g1", "g2"] {
         cluster.server(name).wait_for_log("this disk is an old copy");

@@ -326,6 +326,43 @@ fn the_last_entries_stay_unconfirmed_until_they_are_applied() {
     );
 }
 
+/// A running member whose log ends at `last_index`, under node 1 as the leader of term 2.
+fn following(node: u64, last_index: u64) -> PeerInfo {
+    let mut state = stopped(node, OLD, THREE);
+    change_log(&mut state, |log| log.last_index = last_index);
+    PeerInfo { leader: Some(1), term: 2, ..led(state) }
+}
+
+#[test]
+fn voters_stay_uncompared_from_a_start_without_a_leader_until_they_follow_one() {
+    let uncompared = |me, peers: &[PeerInfo]| {
+        let mut round = ProbeRound::new(me, Instant::now());
+        peers.iter().cloned().for_each(|peer| round.add(peer));
+        crate::fencing::uncompared(&round)
+    };
+    let starting = |node| info(&stopped(node, OLD, THREE));
+    assert_eq!(uncompared(starting(2), &[starting(1), starting(3)]), [1, 3]);
+    assert_eq!(uncompared(starting(2), &[following(3, 50)]), [1, 3], "a follower may lag");
+    assert_eq!(uncompared(starting(2), &[following(1, 50)]), [0; 0]);
+
+    let restarted = || PeerInfo { uncompared: vec![2, 3], ..following(1, 50) };
+    assert_eq!(uncompared(following(2, 50), &[restarted()]), [3], "every member keeps the list");
+    assert_eq!(uncompared(restarted(), &[following(2, 50), following(3, 49)]), [0; 0]);
+    assert_eq!(uncompared(restarted(), &[following(2, 51), starting(3)]), [2, 3]);
+}
+
+#[test]
+fn a_leader_that_lacks_its_own_entry_from_before_this_start_contradicts_the_log() {
+    let conflicts = |unconfirmed, leader: PeerInfo| {
+        leader.conflicts_with(&PeerInfo { unconfirmed, ..following(2, 50) })
+    };
+    assert!(conflicts(Some(50), following(1, 49)));
+    assert!(!conflicts(Some(50), following(1, 50)));
+    assert!(!conflicts(None, following(1, 49)), "the leader may still be writing it");
+    let next_term = PeerInfo { term: 3, ..following(1, 49) };
+    assert!(!conflicts(Some(50), next_term), "Raft truncates the log, and the guard keeps a copy");
+}
+
 #[test]
 fn a_member_confirms_a_disk_only_once_it_has_read_its_own() {
     let (me, read) = (stopped(1, OLD, THREE), info(&stopped(2, OLD, THREE)));

@@ -112,6 +112,21 @@ fn a_disk_joins_a_recovered_cluster_only_if_the_recovery_is_final() {
     }
 }
 
+#[test]
+fn no_disk_is_redundant_beside_a_recovery_if_either_log_may_have_forked() {
+    for (mine, theirs) in [(vec![], vec![]), (vec![3], vec![]), (vec![], vec![1])] {
+        let is_covered = mine.is_empty() && theirs.is_empty();
+        let (mut me, mut successor) = (old_copy(1), restored(13, true));
+        successor.metadata.lineage.recovered_at = vec![[2, 1, 50]];
+        (me.metadata.uncompared, successor.metadata.uncompared) = (mine, theirs);
+        let action = action(&me, &[led(successor)], &[], LATE);
+        let Action::Reset(Reset::Recovered { covered_by, .. }) = action else {
+            panic!("{action:?}")
+        };
+        assert_eq!(covered_by.is_some(), is_covered);
+    }
+}
+
 /// Node 12 has replaced node 2, whose disk is then restored.
 #[test]
 fn a_disk_from_before_a_replacement_neither_prevents_a_recovery_nor_stays_out() {
