@@ -68,11 +68,9 @@ impl NodeState {
                  holds a cluster that takes precedence{}",
                 if silent.is_empty() { String::new() } else { format!("; {}", no_reply(silent)) }
             ),
-            Reason::AwaitingCalls => {
-                format!(
-                    "waiting {CALL_WAIT:?} for calls from an existing cluster before forming a new one"
-                )
-            }
+            Reason::AwaitingCalls => format!(
+                "waiting {CALL_WAIT:?} for calls from an existing cluster before forming a new one"
+            ),
             Reason::OlderPeer(peer) => {
                 format!("{peer} runs an older version, and {}", CallError::OlderVersion)
             }
@@ -133,7 +131,7 @@ impl NodeState {
                 let successor = if by.cluster == NO_CLUSTER {
                     "another cluster".to_owned()
                 } else {
-                    format!("{id:032x} by {other}")
+                    format!("{id:032x}, which now includes {other}")
                 };
                 format!(
                     "fenced: the cluster of this disk was recovered as {successor}. To join that one, \

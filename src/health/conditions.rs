@@ -102,7 +102,11 @@ fn outside_cluster(sample: &Sample) -> Option<Finding> {
     let text = format!("{NOT_A_MEMBER}{}{why}", if why.is_empty() { "" } else { ": " });
     let remedy =
         sample.recovery_hint.as_deref().unwrap_or("start its other members, with their disks");
-    Some(Finding::new(NoCluster, text, if is_silent { remedy } else { "" }))
+    Some(Finding::new(
+        NoCluster,
+        text,
+        if is_silent && !why.contains(remedy) { remedy } else { "" },
+    ))
 }
 
 fn unaudited() -> Finding {

@@ -88,11 +88,8 @@ impl Follower {
             .and_then(|age| Instant::now().checked_sub(Duration::from_millis(age.into())));
         let bytes = self.new_bytes(&pb);
         let request = convert::append_from_pb(pb).inspect_err(|err| {
-        tracing::error!(
-            err = %err,
-            "cannot decode the log entries that a peer sent; if this repeats, compare the versions"
-        );
-    });
+            tracing::error!(%err, "cannot decode a peer's entries; if this repeats, compare the versions");
+        });
         let request = request.ok()?;
         if Some(request.vote) >= self.store.votes.newest() {
             self.raft.election_timer.on_leader_contact(request.vote);

@@ -126,10 +126,8 @@ impl Replica {
 
     /// The cluster that its data directory belongs to; empty before it has joined one.
     pub(crate) fn cluster_id(&self) -> Vec<u8> {
-        Some(self.state().identity.cluster)
-            .filter(|it| *it != NO_CLUSTER)
-            .map(Vec::from)
-            .unwrap_or_default()
+        let id = self.state().identity.cluster;
+        if id == NO_CLUSTER { Vec::new() } else { id.to_vec() }
     }
 
     /// Whether there are other members.

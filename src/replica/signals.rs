@@ -144,11 +144,8 @@ impl Replica {
             while replica.is_current(&running) && !replica.is_stopping() && !has_failed() {
                 logger.log(&replica.verdict(&running).conditions, Instant::now());
                 // A replica that receives no heartbeats may still reach the leader. A read shows that.
-                if running
-                    .health
-                    .silence()
-                    .is_none_or(|it| it > running.raft.timing.alive_for() / 4)
-                {
+                let patience = running.raft.timing.alive_for() / 4;
+                if running.health.silence().is_none_or(|it| it > patience) {
                     let deadline = Instant::now() + HEALTH_LOG_INTERVAL / 2;
                     if running.engine.reader.read_index(deadline).await.is_ok() {
                         running.health.outcomes.record_read();
