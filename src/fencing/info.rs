@@ -59,7 +59,7 @@ pub(crate) struct PeerInfo {
     /// Its last log index when its address changed, if no client has written to its cluster since.
     pub(crate) unserved_since: Option<u64>,
     /// See `NodeMetadata::uncompared`.
-    pub(crate) uncompared: Vec<u64>,
+    pub(crate) uncompared: BTreeSet<(u64, u64)>,
     /// Empty if it has no membership yet.
     pub(crate) membership: Membership,
     /// Whether it holds part of its cluster's log.
@@ -138,7 +138,7 @@ impl PeerInfo {
             history: History::default().merge(&pb.history),
             moves: pb.moves.clone(),
             unserved_since: pb.unserved_since,
-            uncompared: pb.uncompared.clone(),
+            uncompared: pb.uncompared.as_chunks().0.iter().map(|&[id, at]| (id, at)).collect(),
             membership,
             initialized: pb.initialized,
             has_cluster_id: pb.adopted,

@@ -1,6 +1,6 @@
 //! Compares a peer's log with this replica's. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use super::info::PeerInfo;
 use super::round::ProbeRound;
@@ -51,12 +51,15 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
 
 /// The new value of `NodeMetadata::uncompared`: what any member lists, and all voters if this replica is
 /// about to start without a leader, less those that follow its leader.
-pub(crate) fn uncompared(round: &ProbeRound) -> Vec<u64> {
+pub(crate) fn uncompared(round: &ProbeRound) -> Vec<(u64, u64)> {
     let (me, members) = (&round.me, round.responding_members());
     let may_fork = !me.is_running() && !members.clone().any(PeerInfo::is_current_leader);
     let listed = members.clone().chain([me]).flat_map(|it| it.uncompared.iter().copied());
-    let mut nodes: BTreeSet<u64> =
-        listed.chain(me.membership.voter_ids().filter(|_| may_fork)).collect();
+    let voters = me.membership.voter_ids().filter(|_| may_fork).map(|id| (id, me.last_index));
+    let mut nodes = BTreeMap::new();
+    for (id, index) in listed.chain(voters) {
+        nodes.entry(id).and_modify(|lowest| *lowest = index.min(*lowest)).or_insert(index);
+    }
     let follows = |it: &&PeerInfo| {
         (it.leader, it.term) == (me.leader, me.term)
             && it.has_current_leader()
@@ -67,6 +70,11 @@ pub(crate) fn uncompared(round: &ProbeRound) -> Vec<u64> {
         nodes.remove(&member.node);
     }
     nodes.into_iter().collect()
+}
+
+/// Whether this log reaches beyond a start without a leader that only one of the two logs has come from.
+pub(super) fn may_have_forked(peer: &PeerInfo, me: &PeerInfo) -> bool {
+    peer.uncompared.symmetric_difference(&me.uncompared).any(|(_, index)| *index < me.last_index)
 }
 
 impl PeerInfo {

@@ -128,7 +128,7 @@ pub(crate) struct Unconfirmed {
 }
 
 /// Why a replica moves its data to a set-aside directory and takes a new node id. `is_redundant`: whether
-/// the cluster is known to have every acknowledged push on the disk.
+/// nothing shows that the cluster lacks a push on the disk; the supervisor still compares the last batch.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Reset {
     #[error("its disk cannot be trusted: {why}")]

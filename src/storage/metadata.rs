@@ -139,9 +139,9 @@ pub(crate) struct NodeMetadata {
     /// The index of a batch that may have been acknowledged before all other members restarted, until it is
     /// applied. Their disks may be older copies that lack it.
     pub(crate) unconfirmed: Option<u64>,
-    /// The voters that have not been seen to follow a leader since a member started without one. If that
-    /// member's disk was an old copy, theirs may have other entries, even under the same log ids.
-    pub(crate) uncompared: Vec<u64>,
+    /// The voters that have not followed a leader since a member started without one, each with that member's
+    /// last index. If its disk was an old copy, theirs may have other entries after it, even with equal ids.
+    pub(crate) uncompared: Vec<(u64, u64)>,
 }
 
 impl NodeMetadata {
@@ -242,7 +242,8 @@ fn read_newer_fields(
     metadata.moves = read_list(fields, FieldReader::u64)?;
     metadata.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
     let _format_for_0_4_0 = fields.u32();
-    metadata.memory_limits = read_list(fields, |it| it.u64().zip(it.u64())).unwrap_or_default();
+    let pair = |it: &mut FieldReader<'_>| it.u64().zip(it.u64());
+    metadata.memory_limits = read_list(fields, pair).unwrap_or_default();
     [metadata.is_old_copy, metadata.lineage.is_compared] =
         fields.array().unwrap_or_default().map(|it: u8| it == 1);
     let entry = |it: &mut FieldReader<'_>| Some([it.u64()?, it.u64()?, it.u64()?]);
@@ -255,7 +256,7 @@ fn read_newer_fields(
     metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
     metadata.unacknowledged_after = fields.u64().filter(|index| *index != u64::MAX);
     metadata.unconfirmed = fields.u64().filter(|index| *index != u64::MAX);
-    metadata.uncompared = read_list(fields, FieldReader::u64).unwrap_or_default();
+    metadata.uncompared = read_list(fields, pair).unwrap_or_default();
     Some(metadata)
 }
 
@@ -307,9 +308,8 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
     out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
     out.extend_from_slice(&upgraded.format.to_le_bytes());
-    put_list(&mut out, &metadata.memory_limits, |(node, limit)| {
-        [*node, *limit].map(u64::to_le_bytes).concat()
-    });
+    let pair = |(node, value): &(u64, u64)| [*node, *value].map(u64::to_le_bytes).concat();
+    put_list(&mut out, &metadata.memory_limits, pair);
     out.extend([metadata.is_old_copy, lineage.is_compared].map(u8::from));
     let entry = |id: &EntryId| id.map(u64::to_le_bytes).concat();
     put_list(&mut out, &lineage.recovered_at, entry);
@@ -317,7 +317,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     out.extend([upgraded.format; 2].map(u32::to_le_bytes).concat());
     out.extend(metadata.unacknowledged_after.unwrap_or(u64::MAX).to_le_bytes());
     out.extend(metadata.unconfirmed.unwrap_or(u64::MAX).to_le_bytes());
-    put_list(&mut out, &metadata.uncompared, |node| node.to_le_bytes().to_vec());
+    put_list(&mut out, &metadata.uncompared, pair);
     out
 }
 
@@ -372,7 +372,7 @@ mod tests {
             leader_marks: LeaderMarks([[2, 8, 40], [3, 9, 41]].into()),
             unacknowledged_after: Some(43),
             unconfirmed: Some(44),
-            uncompared: vec![45],
+            uncompared: vec![(9, 45)],
         }
     }
 

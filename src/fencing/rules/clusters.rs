@@ -10,6 +10,7 @@ use super::disk::is_redundant;
 use super::identity::{has_member_named, is_configured_for, is_linked_to};
 use super::{Action, Input};
 use crate::fencing::info::{Contact, Mismatch, PeerInfo, labels_differ};
+use crate::fencing::logs::may_have_forked;
 use crate::fencing::reason::{Reason, Reset};
 use crate::fencing::round::Cause;
 use crate::instrument::fault_injection::{self, Bug};
@@ -44,11 +45,9 @@ fn join_successor(input: &Input<'_>) -> Option<Action> {
         if input.is_live(successor) && !input.is_running() {
             // Only the replica that was recovered knows which leaders wrote the old log.
             let origin = descendants(input).find(|it| it.member.name == it.lineage.name);
-            // Old copies may have forked the log under the same ids, on either side.
-            let may_have_forked =
-                descendants(input).chain([me]).any(|it| !it.uncompared.is_empty());
+            let is_forked = descendants(input).any(|it| it.initialized && may_have_forked(it, me));
             let covered_by =
-                origin.filter(|it| covers(it) && !may_have_forked).map(|it| it.reached_at.clone());
+                origin.filter(|it| covers(it) && !is_forked).map(|it| it.reached_at.clone());
             Action::Reset(Reset::Recovered { by: name, covered_by })
         } else {
             Action::Fence(Reason::Recovered(name))

@@ -135,7 +135,7 @@ impl Supervisor {
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
             }
-            Action::Reset(why) => self.reset(&why, round.me.last_index).await,
+            Action::Reset(why) => self.reset(&why, round).await,
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
             Action::Resume => self.resume_unless_contradicted(round).await,
             Action::Join(cluster) => {
@@ -212,22 +212,27 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
-    async fn reset(&mut self, why: &Reset, last: u64) -> Result<(), Error> {
-        let is_redundant = match why {
-            Reset::Recovered { covered_by, .. } => {
-                // The last batch may have been acknowledged although its commit is not recorded.
-                let applied =
-                    self.recovered.as_ref().and_then(|it| it.machine.last_applied().log_id);
-                let applied = applied.map(|id| Sample { id, crc: 0 });
-                match covered_by.as_ref().zip(self.batch_up_to(last)?.or(applied)) {
-                    Some((origin, last)) => self.compare(origin, last).await == Ok(None),
-                    None => false,
-                }
-            }
-            Reset::Untrusted { is_redundant, .. } => *is_redundant,
-            Reset::Removed(_) | Reset::KnownNodeId | Reset::Unused => true,
+    /// Whether the cluster that this replica rejoins has all of its pushes. The last batch decides, because
+    /// it may have been acknowledged although its commit is not recorded.
+    async fn is_redundant(&self, why: &Reset, round: &ProbeRound) -> Result<bool, Error> {
+        let members = round.in_cluster(round.me.cluster);
+        let leader = members.max_by_key(|it| (it.has_live_leader(), it.contact, it.is_leader()));
+        let peer = match why {
+            Reset::Recovered { covered_by, .. } => covered_by.as_ref(),
+            Reset::Untrusted { is_redundant: false, .. } => None,
+            Reset::Untrusted { .. } | Reset::Removed(_) => leader.map(|it| &it.reached_at),
+            Reset::KnownNodeId | Reset::Unused => return Ok(true),
         };
+        let applied = self.recovered.as_ref().and_then(|it| it.machine.last_applied().log_id);
+        let last =
+            self.batch_up_to(round.me.last_index)?.or(applied.map(|id| Sample { id, crc: 0 }));
+        let Some((peer, last)) = peer.zip(last) else { return Ok(peer.is_some()) };
+        Ok(self.compare(peer, last).await == Ok(None))
+    }
+
+    /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
+    async fn reset(&mut self, why: &Reset, round: &ProbeRound) -> Result<(), Error> {
+        let is_redundant = self.is_redundant(why, round).await?;
         let Starting { replica, data_dir, storage, .. } = &self.starting;
         close(self.recovered.take()).await?;
         // An empty disk takes the configured name: the stored one may be that of the copied node.
@@ -246,9 +251,9 @@ impl Supervisor {
         let path = moved_to.display();
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
+            _ if !is_redundant => DataDir::keep_as_diverged(&moved_to),
             Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),
-            _ if is_redundant => data_dir.keep_as_redundant(&moved_to),
-            _ => DataDir::keep_as_diverged(&moved_to),
+            _ => data_dir.keep_as_redundant(&moved_to),
         })?;
         Ok(())
     }

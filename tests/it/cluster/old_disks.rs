@@ -208,6 +208,55 @@ fn the_newest_disk_wins_although_it_starts_last_and_cannot_tell_that_the_others_
 
 #[test]
 #[ignore = "slow"]
+fn old_copies_that_have_not_served_raise_no_alert_after_a_restore_of_all_volumes() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    roll_back_two(&mut cluster);
+    cluster.kill("g3");
+    for name in THREE {
+        cluster.start(name);
+    }
+    recover_as_advised(&cluster, "g3");
+    assert_all_serve(&cluster, "newest");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_disk_that_looks_like_an_old_copy_raises_the_alert_for_a_last_push_that_the_cluster_lacks() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    push(&cluster, "g1", "first", 1);
+    cluster.assert_converged(THREE);
+    let crash_and_copy = |cluster: &mut Cluster, extension: &str| {
+        for name in THREE {
+            cluster.kill(name);
+        }
+        let copy = |name: &&str| {
+            let copy = cluster.data_dir(name).with_extension(extension);
+            copy_dir(&cluster.data_dir(name), &copy).unwrap();
+            copy
+        };
+        THREE.iter().map(copy).collect::<Vec<_>>()
+    };
+    let old = crash_and_copy(&mut cluster, "old");
+    cluster = cluster.bootstrap();
+    push(&cluster, "g3", "newest", 1);
+    cluster.assert_converged(THREE);
+    let mut newest = crash_and_copy(&mut cluster, "newest");
+
+    THREE.iter().zip(old).for_each(|(name, copy)| restore_copy(&cluster, name, copy));
+    cluster = cluster.bootstrap();
+    // In an earlier term, the leader would look like the old copy.
+    add_terms(&cluster, "g1", TERMS);
+    push(&cluster, "g1", "later", 10);
+    cluster.assert_converged(THREE);
+    std::thread::sleep(METADATA_DELAY);
+    cluster.kill("g3");
+    restore_copy(&cluster, "g3", newest.remove(2));
+    cluster.start("g3");
+    assert_importable(&cluster, "g3", "newest");
+}
+
+#[test]
+#[ignore = "slow"]
 fn snapshots_from_before_and_after_a_recovery_need_one_command() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     roll_back_two(&mut cluster);

@@ -341,14 +341,19 @@ fn voters_stay_uncompared_from_a_start_without_a_leader_until_they_follow_one() 
         crate::fencing::uncompared(&round)
     };
     let starting = |node| info(&stopped(node, OLD, THREE));
-    assert_eq!(uncompared(starting(2), &[starting(1), starting(3)]), [1, 3]);
-    assert_eq!(uncompared(starting(2), &[following(3, 50)]), [1, 3], "a follower may lag");
-    assert_eq!(uncompared(starting(2), &[following(1, 50)]), [0; 0]);
+    assert_eq!(uncompared(starting(2), &[starting(1), starting(3)]), [(1, 50), (3, 50)]);
+    // A follower may lag.
+    assert_eq!(uncompared(starting(2), &[following(3, 50)]), [(1, 50), (3, 50)]);
+    assert_eq!(uncompared(starting(2), &[following(1, 50)]), []);
 
-    let restarted = || PeerInfo { uncompared: vec![2, 3], ..following(1, 50) };
-    assert_eq!(uncompared(following(2, 50), &[restarted()]), [3], "every member keeps the list");
-    assert_eq!(uncompared(restarted(), &[following(2, 50), following(3, 49)]), [0; 0]);
-    assert_eq!(uncompared(restarted(), &[following(2, 51), starting(3)]), [2, 3]);
+    let restarted = || PeerInfo { uncompared: [(2, 40), (3, 40)].into(), ..following(1, 50) };
+    assert_eq!(
+        uncompared(following(2, 50), &[restarted()]),
+        [(3, 40)],
+        "every member keeps the list"
+    );
+    assert_eq!(uncompared(restarted(), &[following(2, 50), following(3, 49)]), []);
+    assert_eq!(uncompared(restarted(), &[following(2, 51), starting(3)]), [(2, 40), (3, 40)]);
 }
 
 #[test]

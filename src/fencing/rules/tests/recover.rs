@@ -114,8 +114,14 @@ fn a_disk_joins_a_recovered_cluster_only_if_the_recovery_is_final() {
 
 #[test]
 fn no_disk_is_redundant_beside_a_recovery_if_either_log_may_have_forked() {
-    for (mine, theirs) in [(vec![], vec![]), (vec![3], vec![]), (vec![], vec![1])] {
-        let is_covered = mine.is_empty() && theirs.is_empty();
+    for (mine, theirs, is_covered) in [
+        (vec![], vec![], true),
+        (vec![(3, 49)], vec![], false),
+        (vec![], vec![(1, 49)], false),
+        // This log ends where the other one restarted, or both come from the same restart.
+        (vec![], vec![(1, 50)], true),
+        (vec![(2, 20)], vec![(2, 20)], true),
+    ] {
         let (mut me, mut successor) = (old_copy(1), restored(13, true));
         successor.metadata.lineage.recovered_at = vec![[2, 1, 50]];
         (me.metadata.uncompared, successor.metadata.uncompared) = (mine, theirs);
