@@ -29,6 +29,7 @@ CHECKS: dict[str, Callable[[], object]] = {
     "chart": lambda: subprocess.check_call([ROOT / "tests/chart/run", "released"]),
     "tools": lambda: tools.check(last_release.program()),
     "upgrade": lambda: upgrade.check(last_release.program()),
+    "rejoin": lambda: upgrade.rejoin(last_release.program()),
     "window-stopped": lambda: window.stopped(last_release.program()),
     "window-rolling": lambda: window.rolling(last_release.program()),
     "data": lambda: subprocess.check_call([ROOT / "scripts/test", "only", "--test=it", "released::", "--", "--include-ignored"]),

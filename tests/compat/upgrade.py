@@ -40,11 +40,11 @@ class Cluster:
         self.total = 5
         self.log_format = newest_format(old)
 
-    def restart(self, name: str, program: Path) -> None:
+    def restart(self, name: str, program: Path, *flags: str) -> None:
         command = self.site.processes[name].args
         assert isinstance(command, tuple)
         self.site.kill(name)
-        self.site.start(name, program, *command[1:])
+        self.site.start(name, program, *command[1:], *flags)
 
     def await_healthy(self) -> None:
         for web in self.webs:
@@ -114,6 +114,17 @@ def change_format(cluster: Cluster, old: Path, newest: int) -> None:
     assert f"format {newest}" in (cluster.site.directory / f"{NAMES[0]}.log").read_text()
     cluster.restart(NAMES[0], PROGRAM)
     cluster.use()
+
+
+def rejoin(old: Path) -> None:
+    """A removed member is upgraded, and rejoins peers of the release. They have all of its pushes."""
+    with new_site() as site:
+        cluster = Cluster(site, old)
+        assert request(cluster.webs[2], "PUT", "/metrics/job/j", "m 1\n")[0] == 200
+        eventually(lambda: ctl(old, cluster.webs[0], "member", "remove", NAMES[2]))
+        cluster.restart(NAMES[2], PROGRAM, "--cluster.rejoin")
+        cluster.await_healthy()
+        assert [it.name for it in site.directory.glob("*/set-aside-*")] == ["set-aside-removed"]
 
 
 def check(old: Path) -> None:

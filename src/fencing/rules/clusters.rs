@@ -46,8 +46,9 @@ fn join_successor(input: &Input<'_>) -> Option<Action> {
             // Only the replica that was recovered knows which leaders wrote the old log.
             let origin = descendants(input).find(|it| it.member.name == it.lineage.name);
             let is_forked = descendants(input).any(|it| it.initialized && may_have_forked(it, me));
-            let covered_by =
-                origin.filter(|it| covers(it) && !is_forked).map(|it| it.reached_at.clone());
+            let origin =
+                origin.filter(|it| it.contact > Contact::Called && covers(it) && !is_forked);
+            let covered_by = origin.map(|it| it.reached_at.clone());
             Action::Reset(Reset::Recovered { by: name, covered_by })
         } else {
             Action::Fence(Reason::Recovered(name))

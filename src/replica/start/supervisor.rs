@@ -213,26 +213,31 @@ impl Supervisor {
     }
 
     /// Whether the cluster that this replica rejoins has all of its pushes. The last batch decides, because
-    /// it may have been acknowledged although its commit is not recorded.
-    async fn is_redundant(&self, why: &Reset, round: &ProbeRound) -> Result<bool, Error> {
-        let members = round.in_cluster(round.me.cluster);
-        let leader = members.max_by_key(|it| (it.has_live_leader(), it.contact, it.is_leader()));
-        let peer = match why {
-            Reset::Recovered { covered_by, .. } => covered_by.as_ref(),
-            Reset::Untrusted { is_redundant: false, .. } => None,
-            Reset::Untrusted { .. } | Reset::Removed(_) => leader.map(|it| &it.reached_at),
-            Reset::KnownNodeId | Reset::Unused => return Ok(true),
-        };
+    /// it may have been acknowledged although its commit is not recorded. `None`: the call has failed.
+    async fn is_redundant(&self, why: &Reset, round: &ProbeRound) -> Result<Option<bool>, Error> {
+        let leader =
+            round.responding_members().max_by_key(|it| (it.has_live_leader(), it.is_leader()));
         let applied = self.recovered.as_ref().and_then(|it| it.machine.last_applied().log_id);
-        let last =
-            self.batch_up_to(round.me.last_index)?.or(applied.map(|id| Sample { id, crc: 0 }));
-        let Some((peer, last)) = peer.zip(last) else { return Ok(peer.is_some()) };
-        Ok(self.compare(peer, last).await == Ok(None))
+        let (peer, applied) = match why {
+            Reset::Recovered { covered_by, .. } => (covered_by.as_ref(), applied),
+            Reset::Untrusted { is_redundant, .. } if !is_redundant || self.recovered.is_none() => {
+                return Ok(Some(*is_redundant));
+            }
+            Reset::Untrusted { .. } | Reset::Removed(_) => (leader.map(|it| &it.reached_at), None),
+            Reset::KnownNodeId | Reset::Unused => return Ok(Some(true)),
+        };
+        let end = self.starting.replica.state().metadata.unacknowledged_after;
+        let last = self.batch_up_to(end.unwrap_or(round.me.last_index))?;
+        Ok(match (peer, last.or_else(|| applied.map(|id| Sample { id, crc: 0 }))) {
+            (Some(peer), Some(last)) => self.compare(peer, last).await.ok().map(|it| it.is_none()),
+            (peer, _) => Some(peer.is_some()),
+        })
     }
 
     /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
     async fn reset(&mut self, why: &Reset, round: &ProbeRound) -> Result<(), Error> {
-        let is_redundant = self.is_redundant(why, round).await?;
+        // The peer has just responded to a probe, so the next round can ask it or another one.
+        let Some(is_redundant) = self.is_redundant(why, round).await? else { return Ok(()) };
         let Starting { replica, data_dir, storage, .. } = &self.starting;
         close(self.recovered.take()).await?;
         // An empty disk takes the configured name: the stored one may be that of the copied node.
@@ -308,14 +313,15 @@ impl Supervisor {
     async fn compare(&self, address: &str, batch: Sample) -> Result<Option<Conflict>, CallError> {
         let connection = self.starting.run.transport.connect(address, Lane::Control);
         let committed = Some(convert::log_id_to_pb(&batch.id));
-        for (committed_crc, conflict) in [(0, Conflict::OtherId), (batch.crc, Conflict::SameId)] {
+        // The wildcard comes last, because 0.5.0 contradicts it even for an equal entry.
+        for (committed_crc, if_equal) in [(batch.crc, None), (0, Some(Conflict::SameId))] {
             let request = v1::IdentifyRequest { committed, committed_crc, ..Default::default() };
             let call = Call { route: Route::default(), timeout: CALL_WAIT };
-            if connection.identify(call, request).await?.contradicts {
-                return Ok(Some(conflict));
+            if !connection.identify(call, request).await?.contradicts {
+                return Ok(if_equal);
             }
         }
-        Ok(None)
+        Ok(Some(Conflict::OtherId))
     }
 
     /// Sets a copy of the state aside, with the entries that Raft will drop. The replica stays a voter,
