@@ -2,7 +2,7 @@
 //!
 //! Access is decided from the request head alone, before the request takes a concurrency slot or
 //! its body is read; only the jobs of an OTLP export are checked later. Without either configuration
-//! file, only `origins` is used.
+//! file, only `origins` and `cross_site` are used.
 //!
 //! This module must never store or log a password or token, or trust an unverified certificate name.
 

@@ -1,7 +1,7 @@
 //! The other replicas as this one sees them: connections, name resolution, and each member's last report.
 //!
-//! Every call names its recipient and has a timeout. A response counts only for its own request. A
-//! peer is never mistaken for another replica that had the same address.
+//! Every call has a timeout, and names its recipient if that is a known member. A response counts only for
+//! its own request. A peer is never mistaken for another replica that had the same address.
 
 mod connections;
 pub(crate) mod incarnations;

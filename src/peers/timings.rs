@@ -1,4 +1,4 @@
-//! Every interval and timeout of probing, start-up and fencing.
+//! The main intervals and timeouts of probing, start-up and fencing.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The server side of the peer protocol.
 //!
-//! Every call names its sender, receiver and cluster, and is rejected unless the sending process has
-//! identified itself as a replica of that cluster. A delayed call may be outdated, so a running replica
+//! Except for `Identify` and the calls of `ctl`, a call is rejected unless it names this cluster, and its process
+//! has identified itself as a replica of it. A delayed call may be outdated, so a running replica
 //! accepts that identification only from a caller that it has responded to before.
 //!
 //! Replicas whose committed memberships conflict reject each other's calls. A majority of the newer

@@ -230,7 +230,7 @@ settings! {
     /// Fewest voters that --cluster.dead-member-timeout may leave.
     "cluster.voters-min" => Count(cluster_voters_min: usize = 3, MEMBERS);
     /// Let a removed replica rejoin its cluster when it is restarted, with a new node id and its
-    /// old data moved to `set-aside-removed`. Without this flag, such a replica waits.
+    /// old data moved to a set-aside directory. Without this flag, such a replica waits.
     "cluster.rejoin" => Bool(cluster_rejoin: bool = false);
     /// Label that identifies the cluster. Replicas with different non-empty labels reject each
     /// other.

@@ -10,7 +10,7 @@
 //! * A *successor* is a cluster that an operator has recovered or restored to replace this one.
 //! * A *clone* runs on copies of this cluster's disks. It has the same cluster id, but its committed
 //!   memberships conflict with this cluster's, or have moved most voters, and this replica, to other
-//!   addresses. Only `cloned_cluster` sees the members of a clone.
+//!   addresses. Only `cloned_cluster` and `check_recovery` see the members of a clone.
 //!
 //! # A disk that has a cluster
 //!
@@ -33,13 +33,13 @@
 //!    read the result.
 //! 9. `silent_peers`: A starting replica waits while a peer that could fence it is loading, silent or
 //!    undecided.
-//! 10. `disk`: A starting replica that was removed, or whose disk is corrupt, outdated or contradicted by the
-//!     others, stores that finding. It rejoins once a quorum continues without it. Any other resumes once a
-//!     majority has confirmed its disk. If no member runs yet, it first waits 3 s for all, and leaves the
-//!     election to the newest log. If the others have restarted, it sets a copy of its state aside before
-//!     they overwrite its last entries.
-//! 11. `running`: A running replica stops Raft if two probes show that a copy of its disk has superseded it,
-//!     or that the other members contradict or outvote it.
+//! 10. `disk`: A starting replica whose disk is corrupt, outdated or contradicted by the others rejoins once a
+//!     quorum continues without it. A removed one does so only with `--cluster.rejoin`, or if the cluster lists
+//!     its name and address. Any other resumes once a majority has confirmed its disk. If no member runs yet, it
+//!     first waits 3 s for all, and leaves the election to the newest log. If the others have restarted, it sets
+//!     a copy of its state aside before they overwrite its last entries.
+//! 11. `running`: A running replica stops Raft if two probes show that it is superseded by a copy of its disk,
+//!     outdated, contradicted or outvoted. It also stops to rejoin, or if the cluster that it joins is silent.
 //!
 //! # An empty disk
 //!

@@ -1,4 +1,4 @@
-//! A fingerprint of a committed entry, which peers compare with their own entry at that index.
+//! A fingerprint of a log entry, which peers compare with their committed entry at that index.
 //!
 //! The log id is not enough: a leader restored from an old copy of its disk can lead the same term again.
 

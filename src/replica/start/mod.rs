@@ -7,13 +7,13 @@
 //!     └────────── Fenced ◄────────────────────┘
 //! ```
 //!
-//! `supervisor` repeats one step: probe the peers, call `fencing::rules::decide`, carry out its action.
+//! `supervisor` repeats one step: probe the peers, call `fencing::rules::decide`, carry out its action. A
+//! replica skips the phases in which it need not wait.
 
 mod failure;
 mod join;
 mod monitor;
 mod prepare;
-
 mod starting;
 mod supervisor;
 
