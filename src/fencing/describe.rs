@@ -45,7 +45,7 @@ impl NodeState {
             history: self.history().0,
             moves: self.metadata.moves.clone(),
             unserved_since: self.unserved_since(),
-            uncompared: self.metadata.uncompared.iter().flat_map(|it| [it.0, it.1]).collect(),
+            cold_starts: self.metadata.cold_starts.iter().flat_map(|it| [it.0, it.1]).collect(),
             loading: self.phase == Phase::Loading,
             provisional: persisted.is_some_and(|it| self.is_provisional(&it.membership)),
             incarnation: self.incarnation(),

@@ -58,8 +58,8 @@ pub(crate) struct PeerInfo {
     pub(crate) moves: Vec<u64>,
     /// Its last log index when its address changed, if no client has written to its cluster since.
     pub(crate) unserved_since: Option<u64>,
-    /// See `NodeMetadata::uncompared`.
-    pub(crate) uncompared: BTreeSet<(u64, u64)>,
+    /// See `NodeMetadata::cold_starts`.
+    pub(crate) cold_starts: BTreeSet<(u64, u64)>,
     /// Empty if it has no membership yet.
     pub(crate) membership: Membership,
     /// Whether it holds part of its cluster's log.
@@ -81,6 +81,7 @@ pub(crate) struct PeerInfo {
     /// In an idle cluster, `quorum_age` reaches this.
     pub(crate) election_timeout: Duration,
     pub(crate) last_index: u64,
+    pub(crate) purged_index: u64,
     /// The id of its last entry, which orders logs as an election does; `None` without a log.
     pub(crate) last_entry: Option<EntryId>,
     /// A sample of the newest entry with changes that it knows to be committed.
@@ -138,7 +139,7 @@ impl PeerInfo {
             history: History::default().merge(&pb.history),
             moves: pb.moves.clone(),
             unserved_since: pb.unserved_since,
-            uncompared: pb.uncompared.as_chunks().0.iter().map(|&[id, at]| (id, at)).collect(),
+            cold_starts: pb.cold_starts.as_chunks().0.iter().map(|&[at, id]| (at, id)).collect(),
             membership,
             initialized: pb.initialized,
             has_cluster_id: pb.adopted,
@@ -151,6 +152,7 @@ impl PeerInfo {
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
             election_timeout: Duration::from_millis(pb.election_timeout_ms.into()),
             last_index: pb.last_log_index,
+            purged_index: pb.purged_index,
             last_entry: pb
                 .last_log_term
                 .zip(pb.last_log_leader)

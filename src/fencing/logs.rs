@@ -1,9 +1,11 @@
 //! Compares a peer's log with this replica's. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::info::PeerInfo;
 use super::round::ProbeRound;
+use crate::quorum::majority;
+use crate::storage::LIST_MAX;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PeerLog {
@@ -49,36 +51,53 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     }
 }
 
-/// The new value of `NodeMetadata::uncompared`: what any member lists, and all voters if this replica is
-/// about to start without a leader, less those that follow its leader.
-pub(crate) fn uncompared(round: &ProbeRound) -> Vec<(u64, u64)> {
-    let (me, members) = (&round.me, round.responding_members());
-    let may_fork = !me.is_running() && !members.clone().any(PeerInfo::is_current_leader);
-    let listed = members.clone().chain([me]).flat_map(|it| it.uncompared.iter().copied());
-    let voters = me.membership.voter_ids().filter(|_| may_fork).map(|id| (id, me.last_index));
-    let mut nodes = BTreeMap::new();
-    for (id, index) in listed.chain(voters) {
-        nodes.entry(id).and_modify(|lowest| *lowest = index.min(*lowest)).or_insert(index);
+/// The cold starts that this replica knows, and those of the running members of `cluster`.
+pub(crate) fn cold_starts(round: &ProbeRound, cluster: [u8; 16]) -> Vec<(u64, u64)> {
+    let me = &round.me;
+    let mut starts = me.cold_starts.clone();
+    if hidden_fork(round, me.last_index).is_none() {
+        let members = round.in_cluster(cluster).filter(|it| it.is_compatible_with(me));
+        starts.extend(members.filter(|it| it.is_running()).flat_map(|it| &it.cold_starts));
     }
-    let follows = |it: &&PeerInfo| {
-        (it.leader, it.term) == (me.leader, me.term)
-            && it.has_current_leader()
-            && it.last_entry <= me.last_entry
-            && !it.conflicts_with(me)
-    };
-    for member in members.filter(follows).chain([me]) {
-        nodes.remove(&member.node);
-    }
-    nodes.into_iter().collect()
+    starts.into_iter().rev().take(LIST_MAX).collect()
 }
 
-/// Whether this log reaches beyond a start without a leader that only one of the two logs has come from.
-pub(super) fn may_have_forked(peer: &PeerInfo, me: &PeerInfo) -> bool {
-    peer.uncompared.symmetric_difference(&me.uncompared).any(|(_, index)| *index < me.last_index)
+/// If this replica starts without a leader: the lowest last index with which a voter could be elected.
+pub(crate) fn cold_start_index(round: &ProbeRound) -> Option<u64> {
+    let me = &round.me;
+    let members = round.responding_members().filter(|it| it.is_compatible_with(me));
+    let is_cold = !me.is_only_voter() && !members.clone().any(PeerInfo::is_current_leader);
+    let voters = BTreeSet::from_iter(me.membership.voter_ids());
+    let logs = members.chain([me]).filter(|it| is_cold && voters.contains(&it.node));
+    let logs: BTreeSet<_> = logs.map(|it| (it.last_index, it.node)).collect();
+    logs.into_iter().take(majority(voters.len())).map(|(index, _)| index).next_back()
+}
+
+/// Whether this log, up to `last`, reaches beyond a cold start that only one of the two logs comes from.
+pub(super) fn may_have_forked(peer: &PeerInfo, me: &PeerInfo, last: u64) -> bool {
+    let oldest_kept = [peer, me].map(|it| it.cold_starts.iter().nth_back(LIST_MAX - 1));
+    let mut unshared = peer.cold_starts.symmetric_difference(&me.cold_starts);
+    unshared.any(|start| start.0 < last && oldest_kept.iter().all(|it| *it <= Some(start)))
+}
+
+/// A member whose log may lack this one's entries up to `last`, and is too compacted to show it.
+pub(crate) fn hidden_fork(round: &ProbeRound, last: u64) -> Option<&PeerInfo> {
+    sources(round).find(|it| it.purged_index >= last && may_have_forked(it, &round.me, last))
+}
+
+/// The members whose leader may send this replica a snapshot.
+pub(super) fn sources(round: &ProbeRound) -> impl Iterator<Item = &PeerInfo> {
+    let members = round.in_cluster(round.me.cluster);
+    members.filter(|it| it.has_live_leader() && it.is_compatible_with(&round.me))
 }
 
 impl PeerInfo {
     pub(super) fn conflicts_with(&self, me: &PeerInfo) -> bool {
         compare(self, me) == PeerLog::Diverged
+    }
+
+    /// A peer that is fenced or has a conflicting log may be an old copy, which cannot confirm anything.
+    pub(super) fn is_compatible_with(&self, me: &PeerInfo) -> bool {
+        !self.is_fenced && !self.conflicts_with(me)
     }
 }

@@ -94,6 +94,8 @@ pub(crate) enum Phase {
 pub(crate) struct Watchdog {
     /// Whether the last probe found a reason to stop, which the next one must confirm.
     pub(crate) is_suspect: bool,
+    /// Whether the last probe could not compare this log with a leader's, so that no snapshot may replace it.
+    pub(crate) is_uncompared: bool,
     /// Whether the replica has certainly been a member.
     pub(crate) was_member: bool,
     /// When an initialized peer of this cluster was last seen.

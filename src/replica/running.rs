@@ -217,6 +217,7 @@ impl Running {
             last_log_term: last_leader.map(|it| it.term),
             last_log_leader: last_leader.map(|it| it.node_id),
             durable_index: self.durable_index(),
+            purged_index: self.log.purged_index(),
             applied_index,
             digest: digest.to_be_bytes().to_vec().into(),
             agrees_with: table.with_agreement(true).into_iter().collect(),

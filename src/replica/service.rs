@@ -156,6 +156,10 @@ impl Service {
         route: Route,
         chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin + Send,
     ) -> Result<v1::InstallSnapshotResponse, CallError> {
+        if self.replica.state().watchdog().is_some_and(|it| it.is_uncompared) {
+            self.replica.peer_table().request_probe();
+            return Err(CallError::failed("the replica has not compared its log yet"));
+        }
         self.admit(route)?.engine.follower.install_snapshot(chunks).await
     }
 

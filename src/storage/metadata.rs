@@ -16,7 +16,7 @@ use crate::pb::v1::MembershipSpan;
 const NAME: &str = "NOTES";
 const MAGIC: &[u8; 8] = b"QG-NOTES";
 /// Maximum number of entries stored per list.
-const LIST_MAX: usize = 64;
+pub(crate) const LIST_MAX: usize = 64;
 /// Longer strings are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
 /// Part of the file's layout: in a file without the newer fields, any text here means a fence.
@@ -139,9 +139,9 @@ pub(crate) struct NodeMetadata {
     /// The index of a batch that may have been acknowledged before all other members restarted, until it is
     /// applied. Their disks may be older copies that lack it.
     pub(crate) unconfirmed: Option<u64>,
-    /// The voters that have not followed a leader since a member started without one, each with that member's
-    /// last index. If its disk was an old copy, theirs may have other entries after it, even with equal ids.
-    pub(crate) uncompared: Vec<(u64, u64)>,
+    /// The latest starts of members without a leader: the index that the next leader had at least, and a random id.
+    /// If the disks were old copies, a log without that start may have other entries after it, with equal ids.
+    pub(crate) cold_starts: Vec<(u64, u64)>,
 }
 
 impl NodeMetadata {
@@ -256,7 +256,7 @@ fn read_newer_fields(
     metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
     metadata.unacknowledged_after = fields.u64().filter(|index| *index != u64::MAX);
     metadata.unconfirmed = fields.u64().filter(|index| *index != u64::MAX);
-    metadata.uncompared = read_list(fields, pair).unwrap_or_default();
+    metadata.cold_starts = read_list(fields, pair).unwrap_or_default();
     Some(metadata)
 }
 
@@ -317,7 +317,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     out.extend([upgraded.format; 2].map(u32::to_le_bytes).concat());
     out.extend(metadata.unacknowledged_after.unwrap_or(u64::MAX).to_le_bytes());
     out.extend(metadata.unconfirmed.unwrap_or(u64::MAX).to_le_bytes());
-    put_list(&mut out, &metadata.uncompared, pair);
+    put_list(&mut out, &metadata.cold_starts, pair);
     out
 }
 
@@ -372,7 +372,7 @@ mod tests {
             leader_marks: LeaderMarks([[2, 8, 40], [3, 9, 41]].into()),
             unacknowledged_after: Some(43),
             unconfirmed: Some(44),
-            uncompared: vec![(9, 45)],
+            cold_starts: vec![(9, 45)],
         }
     }
 
@@ -408,7 +408,7 @@ mod tests {
         let mut older =
             NodeMetadata { memory_limits: Vec::new(), is_old_copy: false, ..metadata() };
         (older.lineage.recovered_at, older.lineage.is_compared) = (Vec::new(), false);
-        (older.leader_marks, older.uncompared) = (LeaderMarks::default(), Vec::new());
+        (older.leader_marks, older.cold_starts) = (LeaderMarks::default(), Vec::new());
         let mut rewritten = encode(&identity(), &older);
         (older.upgraded, older.unacknowledged_after, older.unconfirmed) = (None, None, None);
         rewritten

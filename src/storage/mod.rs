@@ -74,7 +74,9 @@ pub(crate) use error::{Error, Kind};
 pub(crate) use fsutil::replace_file;
 pub(crate) use identity::{Identity, NO_CLUSTER};
 pub(crate) use leader_marks::{EntryId, LeaderMarks, entries_conflict};
-pub(crate) use metadata::{Fence, FenceKind, Lineage, NodeMetadata, ReplicaRef, UpgradeRecord};
+pub(crate) use metadata::{
+    Fence, FenceKind, LIST_MAX, Lineage, NodeMetadata, ReplicaRef, UpgradeRecord,
+};
 pub(crate) use panics::is_panic_tolerated;
 pub(crate) use peer_indexes::PeerDurableIndexes;
 pub(crate) use raft_log::{

@@ -45,9 +45,11 @@ fn join_successor(input: &Input<'_>) -> Option<Action> {
         if input.is_live(successor) && !input.is_running() {
             // Only the replica that was recovered knows which leaders wrote the old log.
             let origin = descendants(input).find(|it| it.member.name == it.lineage.name);
-            let is_forked = descendants(input).any(|it| it.initialized && may_have_forked(it, me));
-            let origin =
-                origin.filter(|it| it.contact > Contact::Called && covers(it) && !is_forked);
+            let origin = origin.filter(|it| {
+                it.contact > Contact::Called
+                    && covers(it)
+                    && !may_have_forked(it, me, me.last_index)
+            });
             let covered_by = origin.map(|it| it.reached_at.clone());
             Action::Reset(Reset::Recovered { by: name, covered_by })
         } else {

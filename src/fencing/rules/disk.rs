@@ -148,9 +148,7 @@ pub(super) fn excluding_me<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a
 /// Returns the details if too few voters responded to form a majority with this replica.
 fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed> {
     let Input { me, round, .. } = *input;
-    // A peer that is fenced or has a conflicting log may be an old copy, which cannot confirm anything.
-    let trusted =
-        round.responding_members().filter(|peer| !peer.is_fenced && !peer.conflicts_with(input.me));
+    let trusted = round.responding_members().filter(|peer| peer.is_compatible_with(me));
     let present: BTreeSet<u64> = trusted.map(|peer| peer.node).collect();
     // If no member runs Raft, all disks may be restored copies, and the last to respond the newest.
     let has_read = |id| {
@@ -189,14 +187,17 @@ pub(crate) fn has_newer_candidate(round: &ProbeRound) -> bool {
 /// restarted since they last met this replica, their disks may be older copies.
 pub(crate) fn unconfirmed_index(state: &NodeState, round: &ProbeRound) -> Option<u64> {
     let have_restarted = round.responding_members().all(|peer| peer.known_incarnation == 0);
-    let last = state.metadata.unacknowledged_after.unwrap_or(round.me.last_index);
-    have_restarted.then_some(last).or(state.metadata.unconfirmed)
+    have_restarted.then(|| last_acknowledged(state, round)).or(state.metadata.unconfirmed)
+}
+
+/// The last index of this log that a client may have had acknowledged.
+pub(crate) fn last_acknowledged(state: &NodeState, round: &ProbeRound) -> u64 {
+    state.metadata.unacknowledged_after.unwrap_or(round.me.last_index)
 }
 
 /// The member with the newest log, of those whose entries this replica would accept.
 pub(crate) fn newest_member(round: &ProbeRound) -> Option<&PeerInfo> {
-    let members =
-        round.responding_members().filter(|it| !it.is_fenced && !it.conflicts_with(&round.me));
+    let members = round.responding_members().filter(|it| it.is_compatible_with(&round.me));
     let members = members.filter(|it| it.membership.get_node(&round.me.node).is_some());
     members.max_by_key(|peer| (peer.has_live_leader(), peer.last_entry))
 }

@@ -75,7 +75,7 @@ use crate::instrument::fault_injection::{self, Bug};
 use crate::peers::{CallError, SILENCE_WAIT};
 use crate::raft::Member;
 
-pub(crate) use disk::{has_newer_candidate, newest_member, unconfirmed_index};
+pub(crate) use disk::{has_newer_candidate, last_acknowledged, newest_member, unconfirmed_index};
 pub(crate) use recover::check_recovery;
 
 /// What the supervisor does next.

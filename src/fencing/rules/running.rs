@@ -4,6 +4,7 @@ use super::disk::{contradicting_majority, excluding_me, missing_entries, recover
 use super::outvoted::outvoted;
 use super::{Action, Input};
 use crate::fencing::info::PeerInfo;
+use crate::fencing::logs::sources;
 use crate::fencing::reason::{Distrust, Problem, Reason};
 use crate::fencing::state::Watchdog;
 use crate::peers::{JOIN_GIVE_UP, REJOIN_AFTER};
@@ -14,6 +15,7 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
     let is_member = me.membership.get_node(&me.node).is_some();
     let has_contact = input.round.in_cluster(me.cluster).any(|peer| peer.initialized);
     let mut next = Watchdog {
+        is_uncompared: me.initialized && sources(input.round).next().is_none(),
         was_member: before.was_member || is_member,
         last_contact: if has_contact { now } else { before.last_contact },
         ..before.clone()

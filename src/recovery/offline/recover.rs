@@ -156,8 +156,8 @@ impl OfflineReplica {
         drop(machine);
         view.drain_items(|item| items.push(&item.key, &item.value)).map_err(inconsistent)?;
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        let uncompared = stored.uncompared;
-        let metadata = NodeMetadata { lineage, leader_marks, uncompared, ..Default::default() };
+        let cold_starts = stored.cold_starts;
+        let metadata = NodeMetadata { lineage, leader_marks, cold_starts, ..Default::default() };
         Ok((identity, InitialState { store, applied, term, metadata }))
     }
 }

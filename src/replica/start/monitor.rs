@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::starting::Starting;
-use crate::fencing::{PeerInfo, Probe, ProbeRound, Prober, RaftPeers, address_hints, uncompared};
+use crate::fencing::{PeerInfo, Probe, ProbeRound, Prober, RaftPeers, address_hints, cold_starts};
 use crate::pb::v1;
 use crate::peers::{
     DISCOVERY_INTERVAL, FULL_PROBE_EVERY, KnownAddresses, PROBE_INTERVAL, URGENT_PROBE_INTERVAL,
@@ -171,11 +171,11 @@ impl Monitor {
         let limits = self.replica.peer_table().memory_limits();
         let marks = running.raft.machine.leader_marks().merge(&stored.leader_marks);
         let applied = running.raft.machine.digest().0;
-        let uncompared = uncompared(round);
+        let cold_starts = cold_starts(round, round.me.cluster);
         // Only a new membership needs storing. The log shows how long it has been in effect.
         let has_changed = round.me.history.newest() != stored.memberships.last().map(|it| it.first)
             || limits != stored.memory_limits
-            || uncompared != stored.uncompared
+            || cold_starts != stored.cold_starts
             || stored.unconfirmed.is_some_and(|index| index <= applied)
             || is_due && marks != stored.leader_marks;
         let stored_addresses = Arc::clone(&self.stored_addresses);
@@ -198,7 +198,7 @@ impl Monitor {
                         it.memberships.clone_from(&spans);
                         it.memory_limits.clone_from(&limits);
                         it.leader_marks.clone_from(&marks);
-                        it.uncompared.clone_from(&uncompared);
+                        it.cold_starts.clone_from(&cold_starts);
                         it.unconfirmed = it.unconfirmed.filter(|index| *index > applied);
                     });
                     log_store_error(&throttle, written);

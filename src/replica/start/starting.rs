@@ -158,8 +158,13 @@ impl Starting {
             *started = Some(Arc::new(running));
             replica.inner.serving.send_replace(started.clone());
             let now = Instant::now();
-            let watchdog =
-                Watchdog { is_suspect: false, was_member, last_contact: now, problem: None };
+            let watchdog = Watchdog {
+                is_suspect: false,
+                is_uncompared: false,
+                was_member,
+                last_contact: now,
+                problem: None,
+            };
             let phase = Phase::Running(watchdog);
             replica.local().change_state(|state| {
                 (state.disk, state.phase, state.since) = (Disk::InUse, phase, now);

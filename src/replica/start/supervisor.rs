@@ -10,7 +10,8 @@ use super::monitor::Monitor;
 use super::starting::{DISK_FULL, FirstAction, Starting, close};
 use crate::fencing::{
     Action, Disk, Distrust, Phase, ProbeRound, Reason, RecoveryRequest, Reset, check_recovery,
-    decide, has_newer_candidate, newest_member, uncompared, unconfirmed_index,
+    cold_start_index, cold_starts, decide, has_newer_candidate, hidden_fork, last_acknowledged,
+    newest_member, unconfirmed_index,
 };
 use crate::members::MembershipError;
 use crate::pb::v1;
@@ -93,6 +94,14 @@ impl Supervisor {
                 return Ok(());
             }
             drop(reply.send(allowed));
+        }
+        if matches!(action, Action::Resume | Action::Continue(_))
+            && let Some(peer) = hidden_fork(&round, last_acknowledged(&state, &round))
+        {
+            self.resolve(Conflict::OtherId).await?;
+            let starts = Vec::from_iter(peer.cold_starts.clone());
+            let local = self.starting.replica.local();
+            return Ok(local.update_metadata(|meta| meta.cold_starts.clone_from(&starts))?);
         }
         // After any other action, the next round starts at once.
         let pause = matches!(
@@ -218,16 +227,17 @@ impl Supervisor {
         let leader =
             round.responding_members().max_by_key(|it| (it.has_live_leader(), it.is_leader()));
         let applied = self.recovered.as_ref().and_then(|it| it.machine.last_applied().log_id);
+        let end = last_acknowledged(&self.starting.replica.state(), round);
         let (peer, applied) = match why {
             Reset::Recovered { covered_by, .. } => (covered_by.as_ref(), applied),
             Reset::Untrusted { is_redundant, .. } if !is_redundant || self.recovered.is_none() => {
                 return Ok(Some(*is_redundant));
             }
-            Reset::Untrusted { .. } | Reset::Removed(_) => (leader.map(|it| &it.reached_at), None),
             Reset::KnownNodeId | Reset::Unused => return Ok(Some(true)),
+            _ if hidden_fork(round, end).is_some() => return Ok(Some(false)),
+            Reset::Untrusted { .. } | Reset::Removed(_) => (leader.map(|it| &it.reached_at), None),
         };
-        let end = self.starting.replica.state().metadata.unacknowledged_after;
-        let last = self.batch_up_to(end.unwrap_or(round.me.last_index))?;
+        let last = self.batch_up_to(end)?;
         Ok(match (peer, last.or_else(|| applied.map(|id| Sample { id, crc: 0 }))) {
             (Some(peer), Some(last)) => self.compare(peer, last).await.ok().map(|it| it.is_none()),
             (peer, _) => Some(peer.is_some()),
@@ -402,11 +412,14 @@ impl Supervisor {
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
         let incarnation = incarnations::next(state.metadata.incarnation.max(known), random());
+        let own = cold_start_index(round).map(|index| (index, random()));
+        let starts =
+            Vec::from_iter(own.into_iter().chain(cold_starts(round, state.identity.cluster)));
         replica.local().update_metadata(|meta| {
             (meta.incarnation, meta.fence, meta.unacknowledged_after) = (incarnation, None, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
             (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
-            meta.uncompared = uncompared(round);
+            meta.cold_starts.clone_from(&starts);
             // Before the replica serves: after a crash, a changed flag must not count as the first one.
             if meta.bootstrap_expect == 0 {
                 meta.bootstrap_expect = self.starting.run.voters.expect as u64;

@@ -20,6 +20,7 @@ mod old_disks;
 mod partition;
 mod pauses;
 mod readiness;
+mod repeated_terms;
 mod retries;
 mod rolling;
 mod rollout;

@@ -9,15 +9,15 @@ use crate::harness::eventually;
 use crate::harness::process::{WAIT_TIMEOUT, quorumgate_command};
 use crate::support::tools::copy_dir;
 
-const FLAGS: &[&str] = &["--cluster.rejoin", "--storage.snapshot-entries=10"];
+pub(super) const FLAGS: &[&str] = &["--cluster.rejoin", "--storage.snapshot-entries=10"];
 /// Enough pushes for several snapshots, so that the log is compacted.
 const MANY: usize = 100;
 /// More terms than the elections on a busy machine add.
 const TERMS: usize = 5;
 /// A replica stores the leader changes and its peers' indexes every 5 s, and no signal shows when.
-const METADATA_DELAY: Duration = Duration::from_secs(8);
+pub(super) const METADATA_DELAY: Duration = Duration::from_secs(8);
 
-fn push(cluster: &Cluster, at: &str, job: &str, count: usize) {
+pub(super) fn push(cluster: &Cluster, at: &str, job: &str, count: usize) {
     (0..count).for_each(|value| cluster.push(at, &format!("job/{job}"), &format!("m {value}\n")));
 }
 
@@ -29,7 +29,7 @@ fn stop_and_copy(cluster: &mut Cluster, name: &str) -> PathBuf {
     copy
 }
 
-fn restore_copy(cluster: &Cluster, name: &str, copy: PathBuf) {
+pub(super) fn restore_copy(cluster: &Cluster, name: &str, copy: PathBuf) {
     std::fs::remove_dir_all(cluster.data_dir(name)).unwrap();
     std::fs::rename(copy, cluster.data_dir(name)).unwrap();
 }
@@ -125,7 +125,7 @@ fn a_removed_member_and_an_old_copy_yield_to_the_remaining_voter() {
     assert_intact_side_wins(&cluster, "g2", &["g1"]);
 }
 
-fn assert_all_serve(cluster: &Cluster, job: &str) {
+pub(super) fn assert_all_serve(cluster: &Cluster, job: &str) {
     cluster.until_ready(THREE);
     for name in THREE {
         assert!(cluster.scrape(name).contains(job) && !has_diverged(cluster, name), "{name}");
@@ -294,7 +294,7 @@ fn old_copies_serve(flags: &[&str], missed_terms: usize) -> Cluster {
     cluster
 }
 
-fn compact_old_copies(cluster: &Cluster) {
+pub(super) fn compact_old_copies(cluster: &Cluster) {
     eventually(WAIT_TIMEOUT, "the compaction", || {
         push(cluster, "g1", "later", 10);
         let is_purged = |name| cluster.status(name)["log"]["purged_index"].as_u64() > Some(80);
@@ -303,7 +303,7 @@ fn compact_old_copies(cluster: &Cluster) {
 }
 
 /// Checks that `name` raises the alert, and that the runbook's import brings `job` back.
-fn assert_importable(cluster: &Cluster, name: &str, job: &str) {
+pub(super) fn assert_importable(cluster: &Cluster, name: &str, job: &str) {
     cluster.until_ready(THREE);
     eventually(WAIT_TIMEOUT, "the alert", || has_diverged(cluster, name).then_some(()));
     let kept = cluster.data_dir(name).join("set-aside-1");
@@ -364,45 +364,8 @@ fn old_copies_with_an_earlier_term_raise_the_alert_for_their_last_push() {
     assert_last_push_survives_recovery(old_copies_serve(&[], TERMS));
 }
 
-#[test]
-#[ignore = "slow"]
-fn old_copies_raise_the_alert_if_their_last_push_has_an_id_of_the_recovered_log() {
-    /// Starts g1 and followers that never start an election. Returns g1's term.
-    fn elect_g1(cluster: &mut Cluster, followers: &[&'static str]) -> Option<u64> {
-        for name in followers {
-            cluster.start_with(name, &["--cluster.election-timeout=10s"]);
-        }
-        cluster.start("g1");
-        cluster.until_ready(&["g1", "g2"]);
-        assert_eq!(cluster.leader_among(&["g1", "g2"]), "g1");
-        cluster.status("g1")["term"].as_u64()
-    }
-    let mut cluster = Cluster::start_all(THREE, &[]);
-    push(&cluster, "g1", "first", 1);
-    cluster.assert_converged(THREE);
-    let leader = cluster.leader();
-    // The leader goes last, so that no election changes a term.
-    THREE.iter().filter(|it| **it != leader).chain([&leader]).for_each(|name| cluster.kill(name));
-    let copies = ["g1", "g2"].map(|name| {
-        let copy = cluster.data_dir(name).with_extension("copy");
-        copy_dir(&cluster.data_dir(name), &copy).unwrap();
-        (name, copy)
-    });
-    let term = elect_g1(&mut cluster, &["g2", "g3"]).unwrap();
-    push(&cluster, "g1", "newest", 20);
-    cluster.assert_converged(THREE);
-    std::thread::sleep(METADATA_DELAY);
-    cluster.kill("g3");
-    for (name, copy) in copies {
-        cluster.kill(name);
-        restore_copy(&cluster, name, copy);
-    }
-    assert_eq!(elect_g1(&mut cluster, &["g2"]), Some(term));
-    assert_last_push_survives_recovery(cluster);
-}
-
 /// The old copies g1 and g2 accept one more push, and then join a cluster that is recovered from g3.
-fn assert_last_push_survives_recovery(mut cluster: Cluster) {
+pub(super) fn assert_last_push_survives_recovery(mut cluster: Cluster) {
     crash_old_copies_after_a_push(&mut cluster);
     for name in ["g1", "g2"] {
         cluster.server(name).wait_for_log("this disk is an old copy");

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use super::*;
 use crate::fencing::reason::{Distrust, Problem, Reason, Reset};
+use crate::fencing::{cold_start_index, hidden_fork};
+use crate::storage::LIST_MAX;
 
 fn seeing(node: u64, sees: &[u64]) -> PeerInfo {
     PeerInfo { sees: sees.iter().copied().collect(), ..info(&empty(node)) }
@@ -333,27 +335,40 @@ fn following(node: u64, last_index: u64) -> PeerInfo {
     PeerInfo { leader: Some(1), term: 2, ..led(state) }
 }
 
-#[test]
-fn voters_stay_uncompared_from_a_start_without_a_leader_until_they_follow_one() {
-    let uncompared = |me, peers: &[PeerInfo]| {
-        let mut round = ProbeRound::new(me, Instant::now());
-        peers.iter().cloned().for_each(|peer| round.add(peer));
-        crate::fencing::uncompared(&round)
-    };
-    let starting = |node| info(&stopped(node, OLD, THREE));
-    assert_eq!(uncompared(starting(2), &[starting(1), starting(3)]), [(1, 50), (3, 50)]);
-    // A follower may lag.
-    assert_eq!(uncompared(starting(2), &[following(3, 50)]), [(1, 50), (3, 50)]);
-    assert_eq!(uncompared(starting(2), &[following(1, 50)]), []);
+fn round_of(me: PeerInfo, peers: &[PeerInfo]) -> ProbeRound {
+    let mut round = ProbeRound::new(me, Instant::now());
+    peers.iter().cloned().for_each(|peer| round.add(peer));
+    round
+}
 
-    let restarted = || PeerInfo { uncompared: [(2, 40), (3, 40)].into(), ..following(1, 50) };
-    assert_eq!(
-        uncompared(following(2, 50), &[restarted()]),
-        [(3, 40)],
-        "every member keeps the list"
-    );
-    assert_eq!(uncompared(restarted(), &[following(2, 50), following(3, 49)]), []);
-    assert_eq!(uncompared(restarted(), &[following(2, 51), starting(3)]), [(2, 40), (3, 40)]);
+#[test]
+fn a_cold_start_has_the_last_index_of_the_shortest_log_that_could_win_the_election() {
+    let starting = |node, last_index| PeerInfo { last_index, ..info(&stopped(node, OLD, THREE)) };
+    let index = |peers: &[PeerInfo]| cold_start_index(&round_of(starting(2, 50), peers));
+    assert_eq!(index(&[starting(1, 40)]), Some(50));
+    assert_eq!(index(&[starting(1, 60), starting(3, 70)]), Some(60));
+    // A follower may lag.
+    assert_eq!(index(&[following(3, 60)]), Some(60));
+    assert_eq!(index(&[following(1, 60)]), None);
+}
+
+#[test]
+fn a_cold_start_is_adopted_unless_compaction_may_hide_a_fork_at_it() {
+    let adopts = |mine: Vec<(u64, u64)>, start, purged_index| {
+        let kept = mine.iter().rev().take(LIST_MAX - 1).copied();
+        let cold_starts = kept.chain([start]).collect();
+        let leader = PeerInfo { cold_starts, purged_index, ..following(1, 90) };
+        let me = PeerInfo { cold_starts: mine.into_iter().collect(), ..following(2, 50) };
+        let round = round_of(me, &[leader]);
+        let is_adopted = crate::fencing::cold_starts(&round, OLD).contains(&start);
+        assert_eq!(hidden_fork(&round, 50).is_none(), is_adopted);
+        is_adopted
+    };
+    assert!(!adopts(vec![], (49, 7), 50));
+    assert!(adopts(vec![], (49, 7), 49), "the entries can still be compared");
+    assert!(adopts(vec![], (50, 7), 80), "this log ends at the start");
+    let full = (0..).take(LIST_MAX).map(|id| (10, id)).collect();
+    assert!(adopts(full, (50, 7), 80), "the leader has only dropped the oldest start");
 }
 
 #[test]

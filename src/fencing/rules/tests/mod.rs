@@ -119,6 +119,7 @@ fn running(mut state: NodeState) -> NodeState {
     state.metadata.join_hash = state.options.join_hash();
     let last_contact = state.since;
     state.phase = Phase::Running(Watchdog {
+        is_uncompared: false,
         is_suspect: false,
         was_member: true,
         last_contact,

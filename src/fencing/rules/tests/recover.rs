@@ -116,15 +116,15 @@ fn a_disk_joins_a_recovered_cluster_only_if_the_recovery_is_final() {
 fn no_disk_is_redundant_beside_a_recovery_if_either_log_may_have_forked() {
     for (mine, theirs, is_covered) in [
         (vec![], vec![], true),
-        (vec![(3, 49)], vec![], false),
-        (vec![], vec![(1, 49)], false),
+        (vec![(49, 3)], vec![], false),
+        (vec![], vec![(49, 1)], false),
         // This log ends where the other one restarted, or both come from the same restart.
-        (vec![], vec![(1, 50)], true),
-        (vec![(2, 20)], vec![(2, 20)], true),
+        (vec![], vec![(50, 1)], true),
+        (vec![(20, 2)], vec![(20, 2)], true),
     ] {
         let (mut me, mut successor) = (old_copy(1), restored(13, true));
         successor.metadata.lineage.recovered_at = vec![[2, 1, 50]];
-        (me.metadata.uncompared, successor.metadata.uncompared) = (mine, theirs);
+        (me.metadata.cold_starts, successor.metadata.cold_starts) = (mine, theirs);
         let action = action(&me, &[led(successor)], &[], LATE);
         let Action::Reset(Reset::Recovered { covered_by, .. }) = action else {
             panic!("{action:?}")
