@@ -36,8 +36,7 @@ pub(crate) struct LocalState {
 
 impl LocalState {
     pub(crate) fn new(state: NodeState, data_dir: Arc<DataDir>) -> LocalState {
-        let writing = Mutex::default();
-        let recoveries = Mutex::default();
+        let (writing, recoveries) = Default::default();
         LocalState { state: Mutex::new(Arc::new(state)), data_dir, writing, recoveries }
     }
 

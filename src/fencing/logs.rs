@@ -51,13 +51,12 @@ pub(super) fn compare(peer: &PeerInfo, me: &PeerInfo) -> PeerLog {
     }
 }
 
-/// The cold starts that this replica knows, and those of the running members of `cluster`.
+/// The cold starts that this replica knows, and those of the running members of `cluster`. They begin with
+/// the cluster's creation, so only a disk that 0.5.0 has used last has none.
 pub(crate) fn cold_starts(round: &ProbeRound, cluster: [u8; 16]) -> Vec<(u64, u64)> {
-    let me = &round.me;
-    let mut starts = me.cold_starts.clone();
-    if hidden_fork(round, me.last_index).is_none() {
-        let members = round.in_cluster(cluster).filter(|it| it.is_compatible_with(me));
-        starts.extend(members.filter(|it| it.is_running()).flat_map(|it| &it.cold_starts));
+    let mut starts = &round.me.cold_starts | &BTreeSet::from([(0, 0)]);
+    if hidden_fork(round, round.me.last_index).is_none() {
+        starts.extend(sources(round, cluster).flat_map(|it| &it.cold_starts));
     }
     starts.into_iter().rev().take(LIST_MAX).collect()
 }
@@ -67,7 +66,7 @@ pub(crate) fn cold_start_index(round: &ProbeRound) -> Option<u64> {
     let me = &round.me;
     let members = round.responding_members().filter(|it| it.is_compatible_with(me));
     let is_cold = !me.is_only_voter() && !members.clone().any(PeerInfo::is_current_leader);
-    let voters = BTreeSet::from_iter(me.membership.voter_ids());
+    let voters: BTreeSet<_> = me.membership.voter_ids().collect();
     let logs = members.chain([me]).filter(|it| is_cold && voters.contains(&it.node));
     let logs: BTreeSet<_> = logs.map(|it| (it.last_index, it.node)).collect();
     logs.into_iter().take(majority(voters.len())).map(|(index, _)| index).next_back()
@@ -77,18 +76,19 @@ pub(crate) fn cold_start_index(round: &ProbeRound) -> Option<u64> {
 pub(super) fn may_have_forked(peer: &PeerInfo, me: &PeerInfo, last: u64) -> bool {
     let oldest_kept = [peer, me].map(|it| it.cold_starts.iter().nth_back(LIST_MAX - 1));
     let mut unshared = peer.cold_starts.symmetric_difference(&me.cold_starts);
-    unshared.any(|start| start.0 < last && oldest_kept.iter().all(|it| *it <= Some(start)))
+    [peer, me].iter().all(|it| !it.cold_starts.is_empty())
+        && unshared.any(|start| start.0 < last && oldest_kept.iter().all(|it| *it <= Some(start)))
 }
 
 /// A member whose log may lack this one's entries up to `last`, and is too compacted to show it.
 pub(crate) fn hidden_fork(round: &ProbeRound, last: u64) -> Option<&PeerInfo> {
-    sources(round).find(|it| it.purged_index >= last && may_have_forked(it, &round.me, last))
+    let me = &round.me;
+    sources(round, me.cluster).find(|it| it.purged_index >= last && may_have_forked(it, me, last))
 }
 
-/// The members whose leader may send this replica a snapshot.
-pub(super) fn sources(round: &ProbeRound) -> impl Iterator<Item = &PeerInfo> {
-    let members = round.in_cluster(round.me.cluster);
-    members.filter(|it| it.has_live_leader() && it.is_compatible_with(&round.me))
+/// The running members of `cluster` whose entries or snapshot this replica would accept.
+pub(super) fn sources(round: &ProbeRound, cluster: [u8; 16]) -> impl Iterator<Item = &PeerInfo> {
+    round.in_cluster(cluster).filter(|it| it.is_running() && it.is_compatible_with(&round.me))
 }
 
 impl PeerInfo {

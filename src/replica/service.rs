@@ -156,11 +156,12 @@ impl Service {
         route: Route,
         chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin + Send,
     ) -> Result<v1::InstallSnapshotResponse, CallError> {
+        let running = self.admit(route)?;
         if self.replica.state().watchdog().is_some_and(|it| it.is_uncompared) {
             self.replica.peer_table().request_probe();
             return Err(CallError::failed("the replica has not compared its log yet"));
         }
-        self.admit(route)?.engine.follower.install_snapshot(chunks).await
+        running.engine.follower.install_snapshot(chunks).await
     }
 
     pub(crate) async fn transfer_leader(

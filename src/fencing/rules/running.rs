@@ -13,10 +13,12 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
     let me = input.me;
     let now = input.round.started_at;
     let is_member = me.membership.get_node(&me.node).is_some();
+    let was_member = before.was_member || is_member;
     let has_contact = input.round.in_cluster(me.cluster).any(|peer| peer.initialized);
     let mut next = Watchdog {
-        is_uncompared: me.initialized && sources(input.round).next().is_none(),
-        was_member: before.was_member || is_member,
+        is_uncompared: was_member
+            && !sources(input.round, me.cluster).any(PeerInfo::has_live_leader),
+        was_member,
         last_contact: if has_contact { now } else { before.last_contact },
         ..before.clone()
     };

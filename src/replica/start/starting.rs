@@ -160,7 +160,7 @@ impl Starting {
             let now = Instant::now();
             let watchdog = Watchdog {
                 is_suspect: false,
-                is_uncompared: false,
+                is_uncompared: was_member,
                 was_member,
                 last_contact: now,
                 problem: None,

@@ -412,9 +412,8 @@ impl Supervisor {
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
         let incarnation = incarnations::next(state.metadata.incarnation.max(known), random());
-        let own = cold_start_index(round).map(|index| (index, random()));
-        let starts =
-            Vec::from_iter(own.into_iter().chain(cold_starts(round, state.identity.cluster)));
+        let mut starts = cold_starts(round, state.identity.cluster);
+        starts.splice(..0, cold_start_index(round).map(|index| (index, random())));
         replica.local().update_metadata(|meta| {
             (meta.incarnation, meta.fence, meta.unacknowledged_after) = (incarnation, None, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());

@@ -39,7 +39,7 @@ fn has_quarantined_data(cluster: &Cluster, name: &str) -> bool {
     files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("set-aside"))
 }
 
-fn has_diverged(cluster: &Cluster, name: &str) -> bool {
+pub(super) fn has_diverged(cluster: &Cluster, name: &str) -> bool {
     cluster.server(name).metric("quorumgate_set_aside_diverged_directories").unwrap() > 0.0
 }
 
@@ -307,7 +307,8 @@ pub(super) fn assert_importable(cluster: &Cluster, name: &str, job: &str) {
     cluster.until_ready(THREE);
     eventually(WAIT_TIMEOUT, "the alert", || has_diverged(cluster, name).then_some(()));
     let kept = cluster.data_dir(name).join("set-aside-1");
-    ctl_ok(&["group", "import", kept.to_str().unwrap(), "--endpoint", &cluster.web_address("g1")]);
+    let (kept, endpoint) = (kept.to_str().unwrap(), cluster.web_address("g1"));
+    ctl_ok(&["group", "import", kept, "--keep-times", "--endpoint", &endpoint]);
     assert!(cluster.scrape("g1").contains(&format!("job=\"{job}\"")));
 }
 

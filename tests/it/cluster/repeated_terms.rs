@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::old_disks::{
     FLAGS, METADATA_DELAY, assert_all_serve, assert_importable, assert_last_push_survives_recovery,
-    compact_old_copies, push, restore_copy,
+    compact_old_copies, has_diverged, push, restore_copy,
 };
 use crate::harness::cluster::{Cluster, THREE};
 use crate::support::tools::copy_dir;
@@ -68,6 +68,21 @@ fn a_snapshot_does_not_overwrite_a_newest_disk_that_starts_late() {
     compact_old_copies(&cluster);
     cluster.start("g3");
     assert_importable(&cluster, "g3", "newest");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_snapshot_does_not_overwrite_a_newest_disk_that_restores_the_quorum() {
+    let mut cluster = Cluster::start_all(THREE, FLAGS);
+    repeat_term(&mut cluster, |it| it.kill("g3"));
+    compact_old_copies(&cluster);
+    cluster.kill("g2");
+    cluster.until_unready("g1");
+    cluster.start("g3");
+    cluster.until_ready(&["g1", "g3"]);
+    cluster.start("g2");
+    assert_importable(&cluster, "g3", "newest");
+    assert!(!has_diverged(&cluster, "g2"));
 }
 
 #[test]

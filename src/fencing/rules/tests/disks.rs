@@ -357,18 +357,19 @@ fn a_cold_start_is_adopted_unless_compaction_may_hide_a_fork_at_it() {
     let adopts = |mine: Vec<(u64, u64)>, start, purged_index| {
         let kept = mine.iter().rev().take(LIST_MAX - 1).copied();
         let cold_starts = kept.chain([start]).collect();
-        let leader = PeerInfo { cold_starts, purged_index, ..following(1, 90) };
+        let peer = PeerInfo { cold_starts, purged_index, leader: None, ..following(1, 90) };
         let me = PeerInfo { cold_starts: mine.into_iter().collect(), ..following(2, 50) };
-        let round = round_of(me, &[leader]);
+        let round = round_of(me, &[peer]);
         let is_adopted = crate::fencing::cold_starts(&round, OLD).contains(&start);
         assert_eq!(hidden_fork(&round, 50).is_none(), is_adopted);
         is_adopted
     };
-    assert!(!adopts(vec![], (49, 7), 50));
-    assert!(adopts(vec![], (49, 7), 49), "the entries can still be compared");
-    assert!(adopts(vec![], (50, 7), 80), "this log ends at the start");
+    assert!(!adopts(vec![(0, 0)], (49, 7), 50));
+    assert!(adopts(vec![(0, 0)], (49, 7), 49), "the entries can still be compared");
+    assert!(adopts(vec![(0, 0)], (50, 7), 80), "this log ends at the start");
+    assert!(adopts(vec![], (49, 7), 50), "0.5.0 has recorded nothing");
     let full = (0..).take(LIST_MAX).map(|id| (10, id)).collect();
-    assert!(adopts(full, (50, 7), 80), "the leader has only dropped the oldest start");
+    assert!(adopts(full, (50, 7), 80), "the peer has only dropped the oldest start");
 }
 
 #[test]

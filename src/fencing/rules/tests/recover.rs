@@ -124,7 +124,8 @@ fn no_disk_is_redundant_beside_a_recovery_if_either_log_may_have_forked() {
     ] {
         let (mut me, mut successor) = (old_copy(1), restored(13, true));
         successor.metadata.lineage.recovered_at = vec![[2, 1, 50]];
-        (me.metadata.cold_starts, successor.metadata.cold_starts) = (mine, theirs);
+        (me.metadata.cold_starts, successor.metadata.cold_starts) =
+            [mine, theirs].map(|it| [it, vec![(0, 0)]].concat()).into();
         let action = action(&me, &[led(successor)], &[], LATE);
         let Action::Reset(Reset::Recovered { covered_by, .. }) = action else {
             panic!("{action:?}")
