@@ -84,7 +84,7 @@ impl LogStore {
         result.await.unwrap_or_else(|_| Err(io::Error::other("the log thread has stopped")))
     }
 
-    /// Completes an entry from [`RaftLogReader::entries_stream`], which omits large batches.
+    /// Completes an entry that was read for applying, without its large batch.
     pub(crate) async fn with_batch(&mut self, entry: Entry) -> io::Result<Entry> {
         if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
             return Ok(entry);
@@ -102,29 +102,15 @@ impl LogStore {
         }
     }
 
-    /// The entries in `start..end` that exist, up to about `bytes_max`. The log may return them in several
-    /// pieces; stopping after the first would skip committed entries.
-    fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
-        if let Some(entries) = self.tail.read(start, end, bytes_max) {
+    /// The first few of the entries in `range` that exist.
+    fn read(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        if let Some(entries) = self.tail.read(range.start, range.end, read_bytes_max()) {
             return Ok(entries);
         }
         // Old entries come from the disk.
-        blocking::in_place(|| {
-            let mut entries = Vec::new();
-            let mut bytes = 0;
-            let mut next = start;
-            while next < end && bytes < bytes_max {
-                let records =
-                    self.log.read(next..end, bytes_max - bytes).map_err(io::Error::other)?;
-                let Some(last) = records.last() else { break };
-                next = last.index + 1;
-                for record in records {
-                    bytes += record.bytes.len();
-                    entries.push(self.traced.restored(convert::decode_entry(record.bytes)?));
-                }
-            }
-            Ok(entries)
-        })
+        let records = blocking::in_place(|| self.log.read(range, read_bytes_max()));
+        let decode = |it: Record| Ok(self.traced.restored(convert::decode_entry(it.bytes)?));
+        records.map_err(io::Error::other)?.into_iter().map(decode).collect()
     }
 }
 
@@ -182,12 +168,18 @@ fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
+    /// Omits large batches too: at a start, openraft replays the log 64 entries at a time.
     async fn try_get_log_entries<RB>(&mut self, range: RB) -> io::Result<Vec<Entry>>
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let Range { start, end } = bounds(&range);
-        self.read(start, end, usize::MAX)
+        let (mut rest, mut entries) = (bounds(&range), Vec::<Entry>::new());
+        while !rest.is_empty() {
+            let piece = self.read(rest.clone())?;
+            rest.start = piece.last().map_or(rest.end, |last| last.log_id.index + 1);
+            entries.extend(piece.into_iter().map(without_large_batch));
+        }
+        Ok(entries)
     }
 
     /// Streams committed entries for applying. No entry that the log has may be skipped: openraft
@@ -205,7 +197,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             }
             #[cfg(test)]
             log.until_readable(rest.start).await;
-            let entries = log.read(rest.start, rest.end, read_bytes_max())?;
+            let entries = log.read(rest.clone())?;
             let Some(last) = entries.last() else {
                 if log.log.last_index() < Some(rest.start) {
                     return Ok(None);
@@ -225,7 +217,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         #[cfg(test)]
         self.until_readable(start).await;
-        let entries = self.read(start, end, read_bytes_max())?;
+        let entries = self.read(start..end)?;
         let follows = entries.first().is_some_and(|first| first.log_id.index == start);
         Ok(if follows { entries } else { Vec::new() })
     }
