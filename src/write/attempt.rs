@@ -1,6 +1,8 @@
 //! The result of one attempt to commit a batch, and its wire form for forwarded proposals.
 
 use crate::group::{Outcome, Remark};
+use crate::pb::v1::applied::Outcome as PbOutcome;
+use crate::pb::v1::proposed::Result as Pb;
 use crate::pb::v1::unavailable::Kind;
 use crate::pb::v1::{self, ProposeReply};
 use crate::raft::Unavailable;
@@ -44,10 +46,6 @@ impl Attempt {
         Attempt { results: vec![MutationResult::Retry { proposed }; count], detail: detail.into() }
     }
 
-    pub(super) fn failed(count: usize, unavailable: &Unavailable) -> Attempt {
-        Attempt::decided(vec![MutationResult::Decided(Err(unavailable.clone())); count])
-    }
-
     /// An attempt in which no mutation needs a retry.
     pub(super) fn decided(results: Vec<MutationResult>) -> Attempt {
         Attempt { results, detail: String::new() }
@@ -63,12 +61,15 @@ impl Attempt {
 }
 
 fn result_from_pb(proposed: v1::Proposed, repeat: bool, detail: &mut String) -> MutationResult {
-    use v1::proposed::Result as Pb;
     match proposed.result {
-        Some(Pb::Applied(applied)) => match applied_from_pb(applied, repeat) {
-            Some(applied) => MutationResult::Decided(Ok(applied)),
-            None => MutationResult::Retry { proposed: true },
-        },
+        Some(Pb::Applied(v1::Applied { index, term, outcome: Some(outcome), remarks })) => {
+            let outcome = match outcome {
+                PbOutcome::Done(_) => Outcome::Applied,
+                PbOutcome::Rejected(reason) => Outcome::Rejected(reason),
+                PbOutcome::OverLimit(reason) => Outcome::OverLimit(reason),
+            };
+            MutationResult::Decided(Ok(Applied { outcome, index, term, repeat, remarks }))
+        }
         Some(Pb::Unavailable(why)) => match why.kind() {
             Kind::DiskFull => MutationResult::Decided(Err(Unavailable::DiskFull {
                 free: why.free_bytes,
@@ -80,7 +81,7 @@ fn result_from_pb(proposed: v1::Proposed, repeat: bool, detail: &mut String) -> 
                 MutationResult::Retry { proposed: kind == Kind::Unknown }
             }
         },
-        None => MutationResult::Retry { proposed: true },
+        Some(Pb::Applied(_)) | None => MutationResult::Retry { proposed: true },
     }
 }
 
@@ -93,53 +94,26 @@ pub(crate) fn results_to_pb(results: Vec<Result<Applied, Unavailable>>) -> Propo
 }
 
 fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
-    use v1::proposed::Result as Pb;
+    let unavailable = |kind: Kind, detail, (free_bytes, needed_bytes)| {
+        Pb::Unavailable(v1::Unavailable { kind: kind.into(), detail, free_bytes, needed_bytes })
+    };
     let result = match result {
-        Ok(applied) => Pb::Applied(applied_to_pb(applied)),
-        Err(unavailable) => {
-            let (kind, (free_bytes, needed_bytes)) = match unavailable {
-                Unavailable::Timeout(_) | Unavailable::Fatal(_) => (Kind::Unknown, (0, 0)),
-                Unavailable::NoQuorum(_)
-                | Unavailable::Overloaded(_)
-                | Unavailable::Stalled(_)
-                | Unavailable::ShuttingDown
-                | Unavailable::Starting(_)
-                | Unavailable::TooLarge(_)
-                | Unavailable::TooStale { .. } => (Kind::NotProposed, (0, 0)),
-                Unavailable::NotUpgraded(_) => (Kind::NotUpgraded, (0, 0)),
-                Unavailable::DiskFull { free, needed } => (Kind::DiskFull, (free, needed)),
-            };
-            let detail = match unavailable {
-                Unavailable::NotUpgraded(why) => why,
-                other => other.cause(),
-            };
-            Pb::Unavailable(v1::Unavailable { kind: kind.into(), detail, free_bytes, needed_bytes })
+        Ok(Applied { outcome, index, term, remarks, .. }) => {
+            let outcome = Some(match outcome {
+                Outcome::Applied => PbOutcome::Done(true),
+                Outcome::Rejected(reason) => PbOutcome::Rejected(reason),
+                Outcome::OverLimit(reason) => PbOutcome::OverLimit(reason),
+            });
+            Pb::Applied(v1::Applied { index, term, outcome, remarks })
         }
+        Err(Unavailable::NotUpgraded(why)) => unavailable(Kind::NotUpgraded, why, (0, 0)),
+        Err(err @ Unavailable::DiskFull { free, needed }) => {
+            unavailable(Kind::DiskFull, err.cause(), (free, needed))
+        }
+        Err(err @ (Unavailable::Timeout(_) | Unavailable::Fatal(_))) => {
+            unavailable(Kind::Unknown, err.cause(), (0, 0))
+        }
+        Err(err) => unavailable(Kind::NotProposed, err.cause(), (0, 0)),
     };
     v1::Proposed { result: Some(result) }
-}
-
-fn applied_to_pb(applied: Applied) -> v1::Applied {
-    use v1::applied::Outcome as Pb;
-    let outcome = match applied.outcome {
-        Outcome::Applied => Pb::Done(true),
-        Outcome::Rejected(reason) => Pb::Rejected(reason),
-        Outcome::OverLimit(reason) => Pb::OverLimit(reason),
-    };
-    v1::Applied {
-        index: applied.index,
-        term: applied.term,
-        outcome: Some(outcome),
-        remarks: applied.remarks,
-    }
-}
-
-fn applied_from_pb(pb: v1::Applied, repeat: bool) -> Option<Applied> {
-    use v1::applied::Outcome as Pb;
-    let outcome = match pb.outcome? {
-        Pb::Done(_) => Outcome::Applied,
-        Pb::Rejected(reason) => Outcome::Rejected(reason),
-        Pb::OverLimit(reason) => Outcome::OverLimit(reason),
-    };
-    Some(Applied { outcome, index: pb.index, term: pb.term, repeat, remarks: pb.remarks })
 }

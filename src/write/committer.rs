@@ -305,7 +305,9 @@ impl Committer {
                 Attempt::retry(count, false, NO_QUORUM)
             }
             Ok(Err(AppendError::Unknown)) => Attempt::retry(count, true, NO_QUORUM),
-            Ok(Err(AppendError::Fatal(why))) => Attempt::failed(count, &Unavailable::Fatal(why)),
+            Ok(Err(AppendError::Fatal(why))) => {
+                Attempt::decided(vec![MutationResult::Decided(Err(Unavailable::Fatal(why))); count])
+            }
             Err(_elapsed) => {
                 Attempt::retry(count, true, *batch.failure.insert("not committed in time"))
             }
