@@ -136,6 +136,17 @@ pub(crate) struct StateDigest {
     pub(crate) digest: String,
 }
 
+impl From<(u64, u128)> for StateDigest {
+    fn from((applied_index, digest): (u64, u128)) -> StateDigest {
+        StateDigest { applied_index, digest: hex(digest.to_be_bytes()) }
+    }
+}
+
+/// Formats a cluster id or a digest.
+pub(crate) fn hex(bytes: [u8; 16]) -> String {
+    format!("{:032x}", u128::from_be_bytes(bytes))
+}
+
 /// The purged and snapshot indexes never exceed the applied index.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -75,11 +75,12 @@ impl Replica {
                 for me in status.members.iter_mut().filter(|it| it.id == running.identity.node) {
                     self.state().options.tls_mode().clone_into(&mut me.tls_mode);
                 }
-                ClusterStatus { notices, ..status }
+                status.info.notices = notices;
+                status
             }
             None => status::without_cluster(&self.state(), self.processes()),
         };
-        status.notices.extend(self.kubernetes_error().map(|text| {
+        status.info.notices.extend(self.kubernetes_error().map(|text| {
             let remedy = "check the release's Role, and the pod's network path to the API server";
             Issue::notice("kubernetes_api", text, remedy)
         }));
@@ -87,7 +88,7 @@ impl Replica {
             let text = "the peer port lets anyone in, because a replica has no TLS".to_owned();
             let remedy =
                 "give the peer secret to each member whose TLS is off or unknown, or remove it";
-            status.notices.push(Issue::notice("plaintext_peer", text, remedy));
+            status.info.notices.push(Issue::notice("plaintext_peer", text, remedy));
         }
         status
     }

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::running::Running;
-use crate::api::cluster::{Failover, Heartbeats, Issue, LogIndexes, Waiting};
+use crate::api::cluster::{ClusterInfo, Heartbeats, LogIndexes, StateDigest, Waiting, hex};
 use crate::fencing::{NodeState, Phase, ProcessTable};
 use crate::health::{Finding, MemberStatus, Role, Verdict};
 use crate::quorum::Fault;
@@ -14,34 +14,12 @@ use crate::write::{Capacity, UpgradePhase};
 /// The cluster status, as served by the API and shown by `ctl` and the web UI.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ClusterStatus {
-    /// The name of the reporting replica.
-    pub(crate) replica: String,
-    /// `None`: this replica has no cluster yet.
-    pub(crate) cluster_id: Option<[u8; 16]>,
-    pub(crate) leader: Option<String>,
-    pub(crate) term: u64,
-    pub(crate) incarnation: u64,
-    pub(crate) failover: Option<Failover>,
-    pub(crate) applied_index: u64,
-    pub(crate) digest: u128,
-    /// A recent index and the digest at that index. All replicas use the same indexes.
-    pub(crate) checkpoint: Option<(u64, u128)>,
-    /// `None`: Raft is not running.
-    pub(crate) log: Option<LogIndexes>,
-    /// Whether a quorum follows a leader, and no health issue is critical.
-    pub(crate) healthy: bool,
-    /// How many voters the cluster aims for; 0: unlimited, or Raft is not running.
-    pub(crate) voters_wanted: u64,
-    /// How many more voters can fail before the quorum is lost.
-    pub(crate) failure_tolerance: u64,
+    /// The fields that need no conversion for the API.
+    pub(crate) info: ClusterInfo,
     /// `None` without a memory limit, or if Raft is not running.
     pub(crate) memory: Option<Capacity>,
-    /// What this replica waits for, if Raft is not running.
-    pub(crate) waits_for: Option<String>,
-    pub(crate) waiting: Option<Waiting>,
     /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,
-    pub(crate) notices: Vec<Issue>,
     /// Empty if Raft is not running.
     pub(crate) members: Vec<MemberStatus>,
     /// The members according to the disk, while a restarted replica waits for them.
@@ -63,25 +41,24 @@ pub(super) fn from_running(running: &Running, verdict: Verdict) -> ClusterStatus
     let Verdict { sample, conditions, leader, .. } = verdict;
     // A joining replica hears from the leader before it knows the members.
     let leader = leader.and_then(|id| sample.members.iter().find(|member| member.id == id));
-    ClusterStatus {
+    let info = ClusterInfo {
         replica: running.identity.name.clone(),
-        cluster_id: Some(running.identity.cluster),
-        leader: leader.map(|member| member.name.clone()),
+        cluster_id: hex(running.identity.cluster),
+        leader: leader.map(|member| member.name.clone()).unwrap_or_default(),
         term: status.term,
         incarnation: running.members.peers.route.incarnation,
         failover: *running.last_failover.lock(),
         applied_index,
-        digest,
-        checkpoint: running.raft.machine.checkpoint(),
+        digest: hex(digest.to_be_bytes()),
+        checkpoint: running.raft.machine.checkpoint().map(StateDigest::from),
         log: Some(log),
-        memory: sample.memory,
         healthy,
-        voters_wanted: sample.target_voters as u64,
+        voters_wanted: sample.target_voters,
         failure_tolerance: if healthy { sample.quorum.failure_tolerance() as u64 } else { 0 },
-        troubles: conditions.raised,
-        members: sample.members,
-        ..ClusterStatus::default()
-    }
+        ..ClusterInfo::default()
+    };
+    let (memory, members, troubles) = (sample.memory, sample.members, conditions.raised);
+    ClusterStatus { info, memory, troubles, members, stored_members: Vec::new() }
 }
 
 /// Which members respond to heartbeats; `None` unless this replica is a leader with a quorum.
@@ -108,15 +85,16 @@ pub(super) fn without_cluster(state: &NodeState, peers: &ProcessTable) -> Cluste
     troubles.extend(Finding::from_foreign(&peers.foreign()));
     let (id, address) = (state.identity.node, state.options.address.clone());
     let fenced = state.fenced_by().is_some();
-    ClusterStatus {
+    let info = ClusterInfo {
         replica: state.identity.name.clone(),
-        cluster_id: state.persisted().map(|_| state.identity.cluster),
+        cluster_id: state.persisted().map(|_| hex(state.identity.cluster)).unwrap_or_default(),
+        digest: hex([0; 16]),
         waits_for: Some(state.wait_reason()),
         waiting: (!address.is_empty()).then_some(Waiting { fenced, id, address }),
-        troubles,
-        stored_members: stored_members(state, peers),
-        ..ClusterStatus::default()
-    }
+        ..ClusterInfo::default()
+    };
+    let stored_members = stored_members(state, peers);
+    ClusterStatus { info, troubles, stored_members, ..ClusterStatus::default() }
 }
 
 /// Sorted by name. Empty for a fenced replica, whose disk may not describe any current cluster.

@@ -99,7 +99,7 @@ pub(super) async fn follow_move(security: PeerSecurity, replica: Replica, settin
         allow(id);
         let status = replica.status();
         let members = status.members.iter().chain(&status.stored_members);
-        let others = || members.clone().filter(|it| it.name != status.replica);
+        let others = || members.clone().filter(|it| it.name != status.info.replica);
         // A cluster that has run without a secret must not stop because that is unavailable.
         if others().next().is_some() {
             security.force_plaintext();

@@ -30,7 +30,7 @@ impl ClusterPanel {
         let voters = status.members.iter().filter(|member| member.voter).count();
         let is_intact =
             status.troubles.is_empty() && status.members.iter().all(MemberStatus::follows);
-        let (tone, headline) = match (status.healthy, is_intact) {
+        let (tone, headline) = match (status.info.healthy, is_intact) {
             (true, true) => ("good", "Healthy"),
             (true, false) => ("warn", "Needs attention"),
             (false, _) if status.troubles.iter().any(|found| found.issue.is_critical()) => {
@@ -38,27 +38,30 @@ impl ClusterPanel {
             }
             (false, _) => ("warn", "Electing a leader"),
         };
-        let summary = match status.failure_tolerance {
-            _ if !status.healthy => "Pushes to this replica are delayed or rejected.".to_owned(),
+        let summary = match status.info.failure_tolerance {
+            _ if !status.info.healthy => {
+                "Pushes to this replica are delayed or rejected.".to_owned()
+            }
             0 if voters == 1 => "One voter: if it fails, pushes and scrapes stop.".to_owned(),
             0 => "One more failure would lose the quorum and stop pushes and scrapes.".to_owned(),
             spare => format!("{spare} of {voters} voters can fail without losing the quorum."),
         };
         if !shows_details {
             status.troubles.clear();
-            status.notices.clear();
+            status.info.notices.clear();
             status.memory = None;
             return ClusterPanel { tone, headline, summary, members: Vec::new(), status };
         }
         let members = take(&mut status.members).into_iter().chain(take(&mut status.stored_members));
-        let members = members.map(|member| Member::new(member, status.leader.is_some())).collect();
+        let members =
+            members.map(|member| Member::new(member, !status.info.leader.is_empty())).collect();
         ClusterPanel { tone, headline, summary, members, status }
     }
 
     /// The text and the remedy of each health issue and notice.
     fn findings(&self) -> impl Iterator<Item = (&String, &String)> {
         let issues = self.status.troubles.iter().map(|it| (&it.text, &it.remedy));
-        issues.chain(self.status.notices.iter().map(|it| (&it.text, &it.remedy)))
+        issues.chain(self.status.info.notices.iter().map(|it| (&it.text, &it.remedy)))
     }
 }
 

@@ -15,7 +15,6 @@ use crate::write::{UpgradePhase, UpgradeStatus};
 /// Reports this replica's view of the cluster. Needs no leader, so that it works during an outage.
 pub(crate) async fn status(State(state): SharedState) -> Reply {
     let status = state.replica.status();
-    let cluster_id = status.cluster_id.map(|id| format!("{:032x}", u128::from_be_bytes(id)));
     let issues = status.troubles.into_iter().map(|finding| Issue {
         reason: finding.issue.name().to_owned(),
         severity: finding.issue.severity().to_owned(),
@@ -23,41 +22,22 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
         remedy: finding.remedy,
     });
     json_response(json::success(&ClusterInfo {
-        replica: status.replica,
-        cluster_id: cluster_id.unwrap_or_default(),
-        leader: status.leader.unwrap_or_default(),
-        term: status.term,
-        incarnation: status.incarnation,
-        failover: status.failover,
-        applied_index: status.applied_index,
-        digest: format!("{:032x}", status.digest),
-        checkpoint: status.checkpoint.map(state_digest),
-        log: status.log,
-        healthy: status.healthy,
-        voters_wanted: usize::try_from(status.voters_wanted).unwrap_or(0),
-        failure_tolerance: status.failure_tolerance,
         memory: status.memory.map(|it| Memory {
             used_bytes: it.used(),
             capacity_bytes: it.total(),
             limit_bytes: it.limit.0,
         }),
-        waits_for: status.waits_for,
-        waiting: status.waiting,
         troubles: issues.collect(),
-        notices: status.notices,
         members: status.members.into_iter().map(member).collect(),
         stored_members: status.stored_members.into_iter().map(member).collect(),
         upgrade: state.replica.upgrade().as_ref().map(upgrade),
         socket: state.options.socket.as_ref().map(|path| path.to_string_lossy().into_owned()),
+        ..status.info
     }))
 }
 
 pub(crate) async fn heartbeats(State(state): SharedState) -> Reply {
     json_response(json::success(&state.replica.heartbeats()))
-}
-
-fn state_digest((applied_index, digest): (u64, u128)) -> StateDigest {
-    StateDigest { applied_index, digest: format!("{digest:032x}") }
 }
 
 fn upgrade(UpgradeStatus { format, phase }: &UpgradeStatus) -> Upgrade {
@@ -95,7 +75,7 @@ fn member(status: MemberStatus) -> Member {
         since: status.since.map(rfc3339),
         match_index: status.match_index,
         lag: status.lag,
-        applied: status.applied.map(state_digest),
+        applied: status.applied.map(StateDigest::from),
         version: status.version,
         tls_mode: status.tls_mode,
         evidence: status.evidence.map(|it| it.to_api()),

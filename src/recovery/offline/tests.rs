@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 
 use super::*;
+use crate::api::cluster::hex;
 use crate::group::View;
 use crate::group::change::Mutation;
 use crate::replica::Replica;
@@ -44,7 +45,7 @@ async fn a_snapshot_file_becomes_a_new_cluster() {
     let inspected = inspect(&file).unwrap();
     assert_eq!(inspected.summary.digest, old.view.digest());
     assert_eq!((inspected.summary.index, inspected.summary.groups), (old.index, 17));
-    assert_eq!(inspected.summary.cluster, replica.status().cluster_id);
+    assert_eq!(inspected.summary.cluster.unwrap(), *replica.cluster_id());
     assert_eq!(inspected.summary.members.len(), 1);
 
     let data = other.path().join("data");
@@ -103,11 +104,11 @@ async fn a_recovered_disk_becomes_a_new_cluster() {
 
     let offline = OfflineReplica::read(&data).unwrap();
     assert_eq!(offline.summary.digest, old.view.digest());
-    assert_eq!(Some(offline.identity.cluster), status.cluster_id);
+    assert_eq!(hex(offline.identity.cluster), status.info.cluster_id);
     assert!(offline.summary.index >= old.index && offline.committed <= offline.summary.index);
     drop(offline);
     let made = OfflineReplica::read(&data).unwrap().force_new_cluster().unwrap();
-    assert_ne!(Some(made.cluster), status.cluster_id);
+    assert_ne!(hex(made.cluster), status.info.cluster_id);
     assert_ne!(made.node, status.members[0].id);
     assert!(made.set_aside.unwrap().join("raft-log").exists());
     let replica = start(&dir, 5).await;

@@ -175,7 +175,7 @@ impl Cluster {
         eventually("a leader", || {
             names.iter().copied().find(|name| {
                 let status = self.replica(name).status();
-                status.leader.as_deref() == Some(name) && status.healthy
+                status.info.leader == *name && status.info.healthy
             })
         })
         .await

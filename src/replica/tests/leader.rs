@@ -65,10 +65,10 @@ async fn a_leader_is_elected_again_after_a_failed_transfer() {
     cluster.net.isolate(&address(followers[0]));
     let status = cluster.replica(leader).status();
     let isolated = status.members.iter().find(|member| member.name == followers[0]).unwrap();
-    let (transfer, term) = (MemberChange::TransferLeader(isolated.id), status.term);
+    let (transfer, term) = (MemberChange::TransferLeader(isolated.id), status.info.term);
     cluster.replica(leader).change_members(transfer, soon()).await.unwrap_err();
     cluster.push(leader, 2, "after", 1.0).await;
-    assert!(cluster.replica(leader).status().term > term, "the transfer was never started");
+    assert!(cluster.replica(leader).status().info.term > term, "the transfer was never started");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,10 +110,10 @@ async fn leadership_is_transferred_without_a_failed_push() {
                 }
             }
         };
-        let before = cluster.replica(leader).status().applied_index;
+        let before = cluster.replica(leader).status().info.applied_index;
         let transfer = async {
             eventually("some pushes", || {
-                (cluster.replica(leader).status().applied_index > before + 3).then_some(())
+                (cluster.replica(leader).status().info.applied_index > before + 3).then_some(())
             })
             .await;
             let transferred =
@@ -123,7 +123,7 @@ async fn leadership_is_transferred_without_a_failed_push() {
         tokio::join!(pushes, transfer);
         eventually("another leader", || {
             let status = cluster.replica(leader).status();
-            status.leader.filter(|now| now != leader)
+            Some(status.info.leader).filter(|now| !now.is_empty() && now != leader)
         })
         .await;
     }
@@ -183,6 +183,6 @@ async fn a_follower_without_heartbeats_reports_no_outage_while_it_reaches_the_le
     let is_silent = || raft.leaderless_for() > Some(Duration::from_secs(4));
     eventually("the heartbeats to be missed", || is_silent().then_some(())).await;
     let status = cluster.replica(deaf).status();
-    assert!(status.healthy, "{status:?}");
+    assert!(status.info.healthy, "{status:?}");
     cluster.push(deaf, 1, "job", 1.0).await;
 }

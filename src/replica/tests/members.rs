@@ -251,7 +251,7 @@ async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
     let id = member(&cluster, leader, removed).unwrap().id;
     let leadership = |name: &str| {
         let status = cluster.replica(name).status();
-        (status.term, status.leader)
+        (status.info.term, status.info.leader)
     };
     let before = leadership(leader);
     cluster.replica(leader).change_members(MemberChange::Remove(id), soon()).await.unwrap();

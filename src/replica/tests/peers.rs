@@ -27,7 +27,11 @@ async fn a_connection_to_the_wrong_replica_is_recreated_with_a_rate_limit() {
     let target = status.members.iter().find(|member| member.name == "b").unwrap().id;
     let peers = PeerPool::new(
         cluster.net.at("127.0.0.9:1"),
-        Route { cluster: status.cluster_id.unwrap(), from: 9, ..Route::default() },
+        Route {
+            cluster: cluster.replica("a").state().identity.cluster,
+            from: 9,
+            ..Route::default()
+        },
     );
     cluster.net.set_dns(NAME, &address("a"));
     let start = Instant::now();
@@ -65,7 +69,11 @@ async fn a_connection_to_a_non_replica_is_recreated() {
     ] {
         let peers = PeerPool::new(
             cluster.net.at("127.0.0.9:1"),
-            Route { cluster: status.cluster_id.unwrap(), from: 9, ..Route::default() },
+            Route {
+                cluster: cluster.replica("a").state().identity.cluster,
+                from: 9,
+                ..Route::default()
+            },
         );
         cluster.net.add_non_replica(non_replica, result.clone());
         cluster.net.set_dns(NAME, non_replica);

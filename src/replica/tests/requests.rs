@@ -42,7 +42,7 @@ async fn every_replica_accepts_pushes_and_all_agree() {
     cluster.assert_converged(THREE).await;
     let status = eventually("all to be reachable", || {
         let status = cluster.replica("b").status();
-        (status.healthy && status.failure_tolerance == 1).then_some(status)
+        (status.info.healthy && status.info.failure_tolerance == 1).then_some(status)
     })
     .await;
     assert_eq!(status.members.iter().filter(|m| m.role == Role::Leader).count(), 1);

@@ -38,7 +38,7 @@ async fn a_call_for_another_cluster_or_replica_is_rejected() {
     let peer = cluster.net.at("127.0.0.9:1").connect(&address(leader), Lane::Control);
     // The caller is a known member.
     let valid = Route {
-        cluster: before.cluster_id.unwrap(),
+        cluster: cluster.replica(leader).state().identity.cluster,
         from: id_of(other),
         to: id_of(leader),
         ..Route::default()
@@ -55,7 +55,7 @@ async fn a_call_for_another_cluster_or_replica_is_rejected() {
             );
         }
     }
-    assert!(cluster.replica(leader).status().term < TERM, "a vote was counted");
+    assert!(cluster.replica(leader).status().info.term < TERM, "a vote was counted");
 
     let call = Call { route: valid, timeout: Duration::from_secs(10) };
     for (name, error) in call_errors(&*peer, call).await {

@@ -155,7 +155,7 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
     };
     let (disk, mut identity) = data_dir::lock(&storage).unwrap();
     let node = identity.node;
-    identity.cluster = cluster.replica("a").status().cluster_id.unwrap();
+    identity.cluster = cluster.replica("a").state().identity.cluster;
     disk.write_identity(&identity).unwrap();
     let metrics = crate::telemetry::Metrics::new();
     Recovered::open(disk, identity, &storage, &metrics).unwrap().close();

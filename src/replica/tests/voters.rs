@@ -117,8 +117,7 @@ async fn a_member_added_by_an_operator_raises_the_target() {
     let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let request_change = |from, change| {
         let replica = cluster.replica(follower);
-        let route =
-            Route { cluster: replica.status().cluster_id.unwrap(), from, ..Route::default() };
+        let route = Route { cluster: replica.state().identity.cluster, from, ..Route::default() };
         let request = v1::ChangeMembersRequest { change: Some(change), ..Default::default() };
         let service = Service::new(replica.clone());
         async move { service.change_members(route, request).await.unwrap().refused }

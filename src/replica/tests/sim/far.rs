@@ -58,7 +58,7 @@ async fn raise_latency(world: World) -> Result<(), Vec<String>> {
         tokio::time::sleep(2 * IDLE_TIME).await;
         assert!(client.push_new_group(index, PUSH_MAX).await, "{index}");
         let status = world.replica(index).unwrap().0.status();
-        assert!(status.healthy && status.failure_tolerance == 0, "{status:?}");
+        assert!(status.info.healthy && status.info.failure_tolerance == 0, "{status:?}");
         assert!(status.troubles[0].text.contains("--cluster.election-timeout"), "{status:?}");
     }
     assert_eq!(leader(&world), elected);

@@ -152,7 +152,8 @@ impl Side {
     async fn check(&self, other: &Side) {
         let (world, running, start) = (&self.world, self.running(), Instant::now());
         let waits_for_copy = |at: &usize| {
-            let reason = world.replica(*at).and_then(|(replica, _)| replica.status().waits_for);
+            let reason =
+                world.replica(*at).and_then(|(replica, _)| replica.status().info.waits_for);
             let (listers, nodes) = (other.running(), world.nodes());
             reason.is_some_and(|reason| {
                 reason.contains("has accepted pushes") && reason.contains("lists this replica")

@@ -123,7 +123,7 @@ impl Checker {
     /// Stops as many working replicas as any status tolerates, and requires a working cluster.
     pub(super) async fn check_tolerance(&self) {
         let world = &self.world;
-        let tolerance = self.running().map(|at| self.status(at).failure_tolerance).max();
+        let tolerance = self.running().map(|at| self.status(at).info.failure_tolerance).max();
         let Some(tolerance @ 1..) = tolerance else { return };
         for _ in 0..tolerance {
             // The loss of a replica without the fault does the most harm.
