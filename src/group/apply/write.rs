@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::load::infer_largest_write;
 use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
 use crate::group::model::footprint::kib;
 use crate::group::model::{
@@ -22,6 +23,7 @@ impl GroupStore {
     ) {
         let work = plan.work();
         let changes_copy = work.copy.added != work.copy.removed;
+        let shrinks = plan.shrinks_largest_write(work.whole);
         let families_digest = plan.families_digest();
         let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
@@ -41,7 +43,8 @@ impl GroupStore {
         self.write_families(group, pushed, &removed);
         self.write_times(group, &hasher, times_before);
         let most = if written == group.families.len() { kib(work.whole) } else { u32::MAX };
-        group.largest_write_kib = kib(work.request).max(group.largest_write_kib).min(most);
+        let before = if shrinks { infer_largest_write(group) } else { group.largest_write_kib };
+        group.largest_write_kib = kib(work.request).max(before).min(most);
         self.group_memory.add(group, changes_copy);
         let digest = group.own_digest(&hasher).plus(families_digest);
         let before = std::mem::replace(&mut group.digest, digest);

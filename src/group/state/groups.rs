@@ -138,7 +138,7 @@ pub(crate) struct GroupMemory {
 
 impl GroupMemory {
     /// Smaller writes and copies count as these.
-    pub(super) const LARGE_WRITE_KIB_MIN: u32 = 256;
+    pub(crate) const LARGE_WRITE_KIB_MIN: u32 = 256;
     const LARGE_COPY_BYTES_MIN: u64 = 32 << 10;
 
     /// Only `with_copy` updates the largest copy, which takes a pass over the group's families.

@@ -288,6 +288,14 @@ fn a_restore_remembers_whether_a_large_group_was_pushed_at_once() {
     assert!(restored(&Fixture::with((0..60).map(|n| post("j", &family(n))))) < whole / 50);
 }
 
+#[test]
+fn a_large_metric_that_a_small_one_replaces_needs_no_reserve_any_more() {
+    let mut fixture = Fixture::with([post("j", "other 1\n"), post("j", &counter(0, 0..100))]);
+    assert!(fixture.store.footprint().largest_write > 1 << 20);
+    fixture.apply(post("j", &counter(0, 0..1)));
+    assert_eq!(fixture.store.footprint().largest_write, 256 << 10);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 

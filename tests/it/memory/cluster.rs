@@ -123,6 +123,25 @@ fn a_lowered_limit_loses_nothing() {
 
 #[test]
 #[ignore = "slow"]
+fn a_replica_restarts_from_a_log_of_large_pushes() {
+    let dir = tempfile::tempdir().unwrap();
+    let flags = [SMALL, "--storage.snapshot-bytes=1GiB"];
+    let server = Server::start_in(dir.path(), &flags);
+    for run in 0..64 {
+        let body: String = (0..4).map(|n| body(4 * run + n)).collect();
+        server.send("PUT", "/metrics/job/export", &body).ok_text();
+    }
+    let before = server.get("/metrics?match[]=job='export'");
+    drop(server);
+    std::fs::remove_dir_all(dir.path().join("state")).unwrap();
+    let server = Server::start_in(dir.path(), &flags);
+    let peak = server.memory("VmHWM") - server.memory("RssFile");
+    assert!(peak < 48 << 20, "{peak}");
+    assert_eq!(server.get("/metrics?match[]=job='export'"), before);
+}
+
+#[test]
+#[ignore = "slow"]
 fn the_largest_push_can_be_repeated_with_new_labels() {
     let text = || (0..32).map(|_| format!("{:032x}", rand::random::<u128>())).collect::<String>();
     repeat_largest_push(500, |_| format!("large{{id=\"{}\"}} 1\n", text()));

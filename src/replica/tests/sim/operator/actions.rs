@@ -216,7 +216,7 @@ impl Operator {
             DataDir::lock(disk).unwrap().identity().unwrap().unwrap();
         self.account.lock().record_new_cluster(
             index,
-            DiskState { cluster, node, last },
+            DiskState { cluster, node, last, incarnation: 0, is_superseded: false },
             of,
             certain,
         );

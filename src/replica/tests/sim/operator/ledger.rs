@@ -24,6 +24,10 @@ pub(super) struct DiskState {
     pub(super) node: u64,
     /// The last durable log index.
     pub(super) last: u64,
+    /// The incarnation with which Raft last started on it.
+    pub(super) incarnation: u64,
+    /// Whether it is a copy from before its node's last start. Peers cannot know that no vote was granted since.
+    pub(super) is_superseded: bool,
 }
 
 /// An acknowledged push.
@@ -52,6 +56,8 @@ pub(super) struct Ledger {
     shared: BTreeMap<u64, u64>,
     /// The highest index that was seen on the disk of a node.
     newest: BTreeMap<u64, u64>,
+    /// The highest incarnation that was seen of a node.
+    incarnations: BTreeMap<u64, u64>,
     /// The index after which a cluster's log may have forked, because an outdated copy of a disk ran.
     forked: BTreeMap<Cluster, u64>,
     /// The cluster that each cluster was created from, and the last index that it surely inherited.
@@ -72,6 +78,7 @@ impl Ledger {
             voters: BTreeMap::new(),
             shared: BTreeMap::new(),
             newest: BTreeMap::new(),
+            incarnations: BTreeMap::new(),
             forked: BTreeMap::new(),
             parents: BTreeMap::new(),
             replaces: BTreeMap::new(),
@@ -97,7 +104,13 @@ impl Ledger {
                 doubled.insert(cluster);
             }
             let last = running.durable_index();
-            self.disks.insert(index, DiskState { cluster, node, last });
+            let incarnation = replica.state().metadata.incarnation;
+            let highest = self.incarnations.entry(node).or_default();
+            *highest = incarnation.max(*highest);
+            self.disks.insert(
+                index,
+                DiskState { cluster, node, last, incarnation, is_superseded: false },
+            );
             let newest = self.newest.entry(node).or_default();
             if last < *newest && self.shared.contains_key(&node) {
                 let fork = self.forked.entry(cluster).or_insert(last);
@@ -157,7 +170,8 @@ impl Ledger {
         if let Some(held) = held {
             let shared = self.shared.entry(held.node).or_insert(held.last);
             *shared = held.last.min(*shared);
-            self.disks.insert(index, held);
+            let is_superseded = self.incarnations.get(&held.node) > Some(&held.incarnation);
+            self.disks.insert(index, DiskState { is_superseded, ..held });
         }
     }
 
@@ -204,7 +218,10 @@ impl Ledger {
             let voters = &self.voters[id].1;
             let newest = |voter: &u64| {
                 let is_newest = |held: &DiskState| {
-                    held.node == *voter && held.cluster == *id && held.last >= self.newest[voter]
+                    held.node == *voter
+                        && held.cluster == *id
+                        && held.last >= self.newest[voter]
+                        && !held.is_superseded
                 };
                 self.disks.values().any(is_newest)
             };
