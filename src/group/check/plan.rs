@@ -10,7 +10,7 @@ use crate::group::model::{
     GroupingKey, MixedTypes, Patch, SeriesTime, Shape, ShapeRef, TIME_FAMILIES, family_bytes,
     is_time_family, time_bytes,
 };
-use crate::group::state::GroupStore;
+use crate::group::state::{GroupMemory, GroupStore};
 use crate::time::clock::UnixNanos;
 
 /// The families that a push would store and remove in its group.
@@ -219,6 +219,18 @@ impl<'a> Plan<'a> {
         }
         work.copy.removed += self.removed.iter().copied().map(copy_bytes).sum::<u64>();
         Work { request: work.request.max(largest), ..work }
+    }
+
+    /// Whether it replaces or removes so much more than it writes that the group's largest push may be gone:
+    /// by a byte for each KiB of that push, so that the search for the next one is rare.
+    pub(crate) fn shrinks_largest_write(&self, written: u64) -> bool {
+        let largest = self.group.as_ref().map_or(0, |group| group.largest_write_kib);
+        let replaced = self.pushed.iter().filter_map(|it| it.replaced);
+        let displaced =
+            replaced.chain(self.removed.iter().copied()).filter_map(|at| self.stored(at));
+        largest > GroupMemory::LARGE_WRITE_KIB_MIN
+            && displaced.map(|it| it.content.size(&it.shape).work()).sum::<u64>()
+                > written + u64::from(largest)
     }
 
     /// How the push changes the size of the state.

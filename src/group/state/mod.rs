@@ -28,7 +28,7 @@ pub(crate) use dirty::Dirty;
 pub(crate) use dirty::DirtyKeys;
 pub(crate) use families::{Families, FamilyEntry};
 pub(crate) use group_items::{GroupItem, Layout, LoadedFamilies};
-pub(crate) use groups::Groups;
+pub(crate) use groups::{GroupMemory, Groups};
 pub(crate) use index::SeriesIndex;
 pub(crate) use items::Item;
 pub(crate) use items::{DecodedItem, FamilyItem, LoadedMeta, Totals, decode_item};
