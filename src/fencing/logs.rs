@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::info::PeerInfo;
 use super::round::ProbeRound;
 use crate::quorum::majority;
+use crate::raft::is_majority;
 use crate::storage::LIST_MAX;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,13 +62,16 @@ pub(crate) fn cold_starts(round: &ProbeRound, cluster: [u8; 16]) -> Vec<(u64, u6
     starts.into_iter().rev().take(LIST_MAX).collect()
 }
 
-/// If this replica starts without a leader: the lowest last index with which a voter could be elected.
+/// Unless a leader or a majority of the voters is running: the lowest last index with which a voter could be elected.
 pub(crate) fn cold_start_index(round: &ProbeRound) -> Option<u64> {
     let me = &round.me;
     let members = round.responding_members().filter(|it| it.is_compatible_with(me));
-    let is_cold = !me.is_only_voter() && !members.clone().any(PeerInfo::is_current_leader);
+    let runs = |id| members.clone().any(|it| it.node == id && it.is_running());
+    let is_warm =
+        is_majority(&me.membership, runs) || members.clone().any(PeerInfo::is_current_leader);
     let voters: BTreeSet<_> = me.membership.voter_ids().collect();
-    let logs = members.chain([me]).filter(|it| is_cold && voters.contains(&it.node));
+    let is_cold = !is_warm && !me.is_only_voter();
+    let logs = members.clone().chain([me]).filter(|it| is_cold && voters.contains(&it.node));
     let logs: BTreeSet<_> = logs.map(|it| (it.last_index, it.node)).collect();
     logs.into_iter().take(majority(voters.len())).map(|(index, _)| index).next_back()
 }

@@ -99,6 +99,12 @@ impl Service {
             let known_index = state.known_index(route.from);
             return Ok(v1::IdentifyResponse { known_index, contradicts, ..description });
         };
+        // Until a round has stored a member's cold start, a crash would make this log look forked.
+        let members = request.sender.iter().filter(|it| it.cluster_id == description.cluster_id);
+        let mut starts = members.filter(|it| it.incarnation > 0).flat_map(|it| &it.cold_starts);
+        if starts.any(|it| !description.cold_starts.contains(it)) && table.clones().is_empty() {
+            self.replica.peer_table().request_probe();
+        }
         // A lagging replica may have admitted a clone's calls before it could recognize the clone.
         for (node, incarnation) in table.clones() {
             running.engine.follower.incarnations.forget(node, incarnation);

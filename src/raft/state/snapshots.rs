@@ -41,12 +41,6 @@ const SLACK_BYTES: u64 = 8 << 20;
 /// How many intact snapshots are kept.
 const KEPT: usize = 2;
 
-/// How many of the newest snapshots log compaction ignores, in case they are corrupt: 1, or 0 if a
-/// test injects a bug.
-fn spare() -> usize {
-    usize::from(!fault_injection::bug(Bug::PurgeBeforeSnapshot))
-}
-
 impl Snapshots {
     pub(crate) fn new(
         directory: SnapshotDir,
@@ -63,7 +57,8 @@ impl Snapshots {
 
     /// The index of the second newest intact snapshot, up to which the log may be compacted.
     pub(crate) fn second_newest_index(&self) -> Option<u64> {
-        self.intact.lock().iter().rev().nth(spare()).map(|file| file.index)
+        let spare = usize::from(!fault_injection::bug(Bug::PurgeBeforeSnapshot));
+        self.intact.lock().iter().rev().nth(spare).map(|file| file.index)
     }
 
     /// Reads the newest snapshot again; the log may not reach back to an older one. Without any, the

@@ -350,6 +350,8 @@ fn a_cold_start_has_the_last_index_of_the_shortest_log_that_could_win_the_electi
     // A follower may lag.
     assert_eq!(index(&[following(3, 60)]), Some(60));
     assert_eq!(index(&[following(1, 60)]), None);
+    let leaderless = |node| PeerInfo { leader: None, ..following(node, 50) };
+    assert_eq!(index(&[leaderless(1), leaderless(3)]), None, "they know an old copy");
 }
 
 #[test]
