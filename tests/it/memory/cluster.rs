@@ -133,10 +133,10 @@ fn a_replica_restarts_from_a_log_of_large_pushes() {
     }
     let before = server.get("/metrics?match[]=job='export'");
     drop(server);
-    std::fs::remove_dir_all(dir.path().join("state")).unwrap();
+    std::fs::remove_dir_all(dir.path().join("data/state")).unwrap();
     let server = Server::start_in(dir.path(), &flags);
     let peak = server.memory("VmHWM") - server.memory("RssFile");
-    assert!(peak < 48 << 20, "{peak}");
+    assert!(peak < 40 << 20, "{peak}");
     assert_eq!(server.get("/metrics?match[]=job='export'"), before);
 }
 
