@@ -9,7 +9,7 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest};
 
 use super::exit::ExitDetector;
 use crate::pb::v1::IdentifyRequest;
-use crate::peers::{CallError, Lane, MONITOR_INTERVAL};
+use crate::peers::{CallError, Lane};
 use crate::quorum::{Fault, majority};
 use crate::raft::network::Network;
 use crate::raft::node::Raft;
@@ -46,13 +46,13 @@ impl Campaign {
         loop {
             self.raft.election_timer.until_due().await;
             let metrics = self.raft.inner.metrics().borrow_watched().clone();
-            if metrics.state.is_leader() {
+            if self.network.log.votes.is_election_pending() {
+                self.raft.election_timer.on_other_candidate();
+            } else if metrics.state.is_leader() {
                 if self.raft.election_timer.is_transfer_to(metrics.current_term + 1) {
                     self.resign(metrics.vote).await?;
                 }
                 self.raft.election_timer.reset();
-            } else if self.network.log.votes.is_election_pending() {
-                self.raft.election_timer.on_other_candidate();
             } else if self.takes_turn(&metrics) {
                 self.start_election(metrics.vote).await?;
             }
@@ -170,21 +170,14 @@ impl Campaign {
                 .is_none()
     }
 
-    /// Lets the voters save their votes while this candidate's slow disk saves its own. Their responses
-    /// are ignored: openraft asks again once its vote is durable, and counts only those responses.
+    /// Lets the voters save their votes while this candidate saves its own, before one of them campaigns too.
+    /// Their responses are ignored: openraft asks again once its vote is durable, and counts only those.
     async fn request_votes_early(&self) {
         let mut previous = None;
         while let Some(vote) = self.network.log.votes.next_pending(previous).await {
             previous = Some(vote);
             if vote.leader_id.node_id != self.raft.me || vote.committed {
                 continue;
-            }
-            if self.observer.disk.latency().is_zero() {
-                // The disk may have only just become slow.
-                tokio::time::sleep(MONITOR_INTERVAL).await;
-                if !self.network.log.votes.is_pending(vote) {
-                    continue;
-                }
             }
             let last_log = self.raft.last_log();
             let metrics = self.raft.inner.metrics().borrow_watched().clone();

@@ -17,7 +17,7 @@ pub(crate) struct Votes {
     write: Arc<watch::Sender<Write>>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Write {
     Pending(Vote),
     /// The other disks may be as slow as this one, so their votes may be pending until then.
@@ -39,11 +39,6 @@ impl Votes {
     /// Whether an election is waiting for disks. Starting another one would discard its work.
     pub(crate) fn is_election_pending(&self) -> bool {
         !matches!(*self.write.borrow(), Write::Done(until) if until <= Instant::now())
-    }
-
-    /// Whether this vote is being written.
-    pub(crate) fn is_pending(&self, vote: Vote) -> bool {
-        *self.write.borrow() == Write::Pending(vote)
     }
 
     /// Waits until a vote above `previous` is being written, and returns it.

@@ -47,6 +47,15 @@ fn a_seed_repeats() {
     assert_repeats(1, |world| partial_fault(world, Case::from_seed(1)));
 }
 
+/// With this seed, the transfer begins before any replica has measured its disk, and just before the probes.
+#[test]
+fn a_transfer_on_disks_that_have_just_become_slow_ends_in_time() {
+    const SEED: u64 = 940_447_122_938;
+    if let Err(failure) = simulated(SEED, |world| partial_fault(world, Case::from_seed(SEED))) {
+        panic!("{}", failure.report());
+    }
+}
+
 async fn partial_fault(world: World, case: Case) -> Result<RunStats, Vec<String>> {
     log_event(format!("{case:?}"));
     let world = world.with_cluster(case.size, TIMING);
