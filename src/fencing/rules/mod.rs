@@ -40,6 +40,8 @@
 //!     a copy of its state aside before they overwrite its last entries.
 //! 11. `running`: A running replica stops Raft if two probes show that it is superseded by a copy of its disk,
 //!     outdated, contradicted or outvoted. It also stops to rejoin, or if the cluster that it joins is silent.
+//! 12. `hidden_fork`: A replica that would run first sets a copy of its state aside if a member's log may lack
+//!     its entries, and is too compacted to show that.
 //!
 //! # An empty disk
 //!
@@ -68,6 +70,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::info::PeerInfo;
+use super::logs::hidden_fork;
 use super::reason::{Distrust, Reason, Reset};
 use super::round::{Cause, ProbeRound};
 use super::state::{Disk, NodeState, Phase, Watchdog};
@@ -89,6 +92,8 @@ pub(crate) enum Action {
     Fence(Reason),
     /// Persist that the disk must not be used again, and stop Raft.
     Distrust(Distrust),
+    /// Set a copy of the state aside, and then adopt these cold starts of a peer.
+    KeepCopy(Vec<(u64, u64)>),
     /// Move the data to a set-aside directory, and take a new node id.
     Reset(Reset),
     /// Exit the process, because no peer could replace the disk's data.
@@ -134,12 +139,15 @@ pub(crate) fn decide(state: &NodeState, round: &ProbeRound) -> Action {
         Disk::Intact(_) | Disk::Corrupt(..) | Disk::InUse => {}
     }
     let fence = MEMBER_RULES.iter().find_map(|rule| rule(&input));
-    fence.unwrap_or_else(|| match (&state.disk, state.watchdog()) {
+    let action = fence.unwrap_or_else(|| match (&state.disk, state.watchdog()) {
         (Disk::Intact(persisted), _) => disk::intact(&input, persisted),
         (Disk::Corrupt(why, _), _) => disk::untrusted(&input, Distrust::Corrupt(why.clone())),
         (_, Some(watchdog)) => running::decide(&input, watchdog),
         (_, None) => Action::Hold,
-    })
+    });
+    let runs = matches!(action, Action::Resume | Action::Continue(_));
+    let fork = hidden_fork(round, last_acknowledged(state, round)).filter(|_| runs);
+    fork.map_or(action, |peer| Action::KeepCopy(peer.cold_starts.iter().copied().collect()))
 }
 
 /// Holds a fence for a while after its cause misses a probe: that process may only be paused.

@@ -95,14 +95,6 @@ impl Supervisor {
             }
             drop(reply.send(allowed));
         }
-        if matches!(action, Action::Resume | Action::Continue(_))
-            && let Some(peer) = hidden_fork(&round, last_acknowledged(&state, &round))
-        {
-            self.resolve(Conflict::OtherId).await?;
-            let starts = Vec::from_iter(peer.cold_starts.clone());
-            let local = self.starting.replica.local();
-            return Ok(local.update_metadata(|meta| meta.cold_starts.clone_from(&starts))?);
-        }
         // After any other action, the next round starts at once.
         let pause = matches!(
             action,
@@ -143,6 +135,11 @@ impl Supervisor {
                 replica.local().update_metadata(|meta| why.store(meta))?;
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
+            }
+            Action::KeepCopy(starts) => {
+                self.resolve(Conflict::OtherId).await?;
+                let local = self.starting.replica.local();
+                Ok(local.update_metadata(|meta| meta.cold_starts.clone_from(&starts))?)
             }
             Action::Reset(why) => self.reset(&why, round).await,
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),

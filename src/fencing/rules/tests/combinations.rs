@@ -118,6 +118,7 @@ impl World {
                 state.phase = Phase::Fenced { reason, confirmed: state.since + elapsed };
             }
             Action::Exit(why) | Action::Distrust(why) => panic!("{why}"),
+            Action::KeepCopy(_) => panic!("no log is compacted"),
             Action::Reset(_) => {
                 let node = state.identity.node + if state.process == 1 { 500 } else { 100 };
                 let identity = Identity { cluster: NO_CLUSTER, node, ..state.identity };

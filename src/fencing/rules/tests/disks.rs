@@ -409,3 +409,18 @@ fn a_leader_stays_live_between_slow_heartbeats() {
         [(false, false), (true, false), (true, true)]
     );
 }
+
+#[test]
+fn a_replica_keeps_a_copy_before_it_runs_beside_a_hidden_fork() {
+    let starts = vec![(0, 0), (49, 7)];
+    let cold_starts = starts.iter().copied().collect();
+    let leader = PeerInfo { cold_starts, purged_index: 50, ..following(1, 90) };
+    let mut me = stopped(2, OLD, THREE);
+    me.metadata.cold_starts = vec![(0, 0)];
+    for mut me in [me.clone(), running(me)] {
+        let peers = [leader.clone(), following(3, 90)];
+        assert_eq!(action(&me, &peers, &[], LATE), Action::KeepCopy(starts.clone()));
+        me.metadata.cold_starts.clone_from(&starts);
+        assert!(matches!(action(&me, &peers, &[], LATE), Action::Resume | Action::Continue(_)));
+    }
+}
