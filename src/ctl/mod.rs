@@ -258,8 +258,3 @@ pub(crate) fn one_line(text: &str) -> String {
 fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
-
-/// Formats a cluster id as 32 hex digits, as the API does.
-fn cluster_id(id: [u8; 16]) -> String {
-    format!("{:032x}", u128::from_be_bytes(id))
-}

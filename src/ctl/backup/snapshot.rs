@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::timestamped;
+use crate::api::cluster::hex;
 use crate::ctl::args::{Format, Inspect, Restore};
 use crate::ctl::progress::Progress;
 use crate::ctl::table::{columns, or_dash, pairs, yes_no};
-use crate::ctl::{Answer, DRY_RUN, Failure, cluster_id, host_name, local_path, table};
+use crate::ctl::{Answer, DRY_RUN, Failure, host_name, local_path, table};
 use crate::recovery::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
 pub(in crate::ctl) fn inspect(args: &Inspect) -> Result<Answer, Failure> {
@@ -40,7 +41,7 @@ pub(super) fn file_table(file: &Path, snapshot: &InspectedSnapshot) -> String {
 pub(super) fn summary_rows(summary: &StateSummary) -> Vec<(&'static str, String)> {
     let unknown = || "unknown, so the digest was not compared".to_owned();
     vec![
-        ("cluster", summary.cluster.map_or_else(unknown, cluster_id)),
+        ("cluster", summary.cluster.map_or_else(unknown, hex)),
         ("index", summary.index.to_string()),
         ("term", summary.term.to_string()),
         ("groups", summary.groups.to_string()),
@@ -63,7 +64,7 @@ pub(super) fn summary_json(summary: &StateSummary) -> Value {
         json!({ "name": member.name, "id": id, "address": member.address, "voter": member.voter })
     });
     json!({
-        "cluster_id": summary.cluster.map(cluster_id),
+        "cluster_id": summary.cluster.map(hex),
         "index": summary.index,
         "term": summary.term,
         "groups": summary.groups,
