@@ -68,6 +68,7 @@ impl Collector {
         let expect = self.policy.expect;
         Sample {
             me: raft.me,
+            term: status.term,
             timing: raft.timing,
             failure: failure.or_else(|| status.failure.clone()),
             removed: match state.problem() {

@@ -39,6 +39,8 @@ pub(crate) struct Sample {
     /// All members as this replica sees them, itself included.
     pub(crate) members: Vec<MemberStatus>,
     pub(crate) quorum: Quorum,
+    /// The term to which the leader in `quorum` belongs.
+    pub(crate) term: u64,
     /// The target voter count; 0: unlimited.
     pub(crate) target_voters: usize,
     /// Time since a heartbeat or a request last showed a leader with a quorum, or else since the start.

@@ -65,6 +65,7 @@ fn facts_of(members: [MemberStatus; 3]) -> Sample {
     };
     Sample {
         me: 2,
+        term: 1,
         timing: TIMING,
         failure: None,
         removed: None,

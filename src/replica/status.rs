@@ -45,7 +45,7 @@ pub(super) fn from_running(running: &Running, verdict: Verdict) -> ClusterStatus
         replica: running.identity.name.clone(),
         cluster_id: hex(running.identity.cluster),
         leader: leader.map(|member| member.name.clone()).unwrap_or_default(),
-        term: status.term,
+        term: sample.term,
         incarnation: running.members.peers.route.incarnation,
         failover: *running.last_failover.lock(),
         applied_index,

@@ -12,6 +12,7 @@ use crate::quorum::Fault;
 use crate::raft::Unavailable;
 use crate::replica::Replica;
 use crate::replica::read::Consistency;
+use crate::replica::status::from_running;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
@@ -84,6 +85,20 @@ async fn a_transfer_to_a_member_that_died_before_the_election_is_not_retried() {
     let transfer = leader.change_members(MemberChange::TransferLeader(node), deadline);
     let text = transfer.await.unwrap_err().to_string();
     assert!(text.contains(&format!("{old} does not respond")), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_status_that_overlaps_an_election_has_the_term_of_its_leader() {
+    let cluster = Cluster::new(THREE, 20_000).await;
+    cluster.push("a", 1, "before", 1.0).await;
+    cluster.assert_converged(THREE).await;
+    let old = cluster.leader_among(THREE).await;
+    let replica = cluster.replica(old);
+    let running = replica.running().unwrap();
+    let (term, verdict) = (running.raft.status().term, replica.verdict(&running));
+    replica.change_members(MemberChange::TransferLeader(0), soon()).await.unwrap();
+    let info = from_running(&running, verdict).info;
+    assert_eq!((info.leader.as_str(), info.term), (old, term));
 }
 
 /// A leader never proposes its own removal, but may inherit one from its predecessor.
