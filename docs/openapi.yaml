@@ -1251,6 +1251,19 @@ components:
         limits_enforced:
           type: boolean
           description: Absent unless limits per job are configured. False while the cluster writes an older log format.
+        shared_limits:
+          type: array
+          description: The limits that all jobs share, the fullest first. Empty for a client that may read only some groups.
+          items:
+            type: object
+            required: [limit, used, capacity]
+            properties:
+              limit: {type: string, enum: [memory, volume, groups, series, state-bytes]}
+              used: *count
+              capacity: *count
+              job: {type: string, description: "From half of the capacity on, the job that fills it. If `jobs` is above 1, a prefix and `*`."}
+              jobs: *count
+              job_percent: {type: integer, description: The share of those jobs in what is stored.}
 
     Status:
       type: object

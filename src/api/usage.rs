@@ -12,6 +12,49 @@ pub(crate) struct Usage<L> {
     /// False while the log format cannot carry limits per job; `None` if none are configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limits_enforced: Option<bool>,
+    /// Empty for a client that may read only some groups.
+    #[serde(default)]
+    pub(crate) shared_limits: Vec<SharedLimit>,
+}
+
+/// A limit that all jobs share.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SharedLimit {
+    pub(crate) limit: String,
+    pub(crate) used: u64,
+    pub(crate) capacity: u64,
+    /// From half of the capacity on: the job that fills it. If `jobs` is above 1, a pattern such as `ci-*`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) job: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) jobs: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) job_percent: Option<u64>,
+}
+
+impl SharedLimit {
+    pub(crate) fn percent(&self) -> u64 {
+        self.used * 100 / self.capacity.max(1)
+    }
+
+    /// A sentence that names the limit and the job that fills it, if the alert would fire.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let (job, share) =
+            self.job.as_ref().zip(self.job_percent).filter(|_| self.percent() >= 80)?;
+        let limit = match self.limit.as_str() {
+            "volume" => "what the data volume holds".to_owned(),
+            flag => format!("--limits.{flag}"),
+        };
+        let jobs = match self.jobs {
+            Some(count @ 2..) => format!("{count} jobs named {job:?} have"),
+            _ => format!("the job {job:?} has"),
+        };
+        Some(format!(
+            "the stored groups take {}% of {limit}, and {jobs} {share}% of them",
+            self.percent()
+        ))
+    }
 }
 
 #[derive(Default, Serialize, Deserialize)]

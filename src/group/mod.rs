@@ -47,11 +47,11 @@ pub(crate) use combine::{Context as CombineContext, combine};
 pub(crate) use model::footprint::{Footprint, Size};
 pub(crate) use model::labels::{compare_series, put_label};
 pub(crate) use model::{
-    BatchFormat, Deadlines, FamilyRef, GaugeOrigin, Group, GroupFamily, GroupTimes, GroupingKey,
-    HashKey, INSTANCE, ImportTimes, JOB, KEY_REUSED, KeyedBody, MixedTypes, Outcome,
+    BatchFormat, Claim, Deadlines, FamilyRef, GaugeOrigin, Group, GroupFamily, GroupTimes,
+    GroupingKey, HashKey, INSTANCE, ImportTimes, JOB, KEY_REUSED, KeyedBody, MixedTypes, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, Packer, Remark, RemarkKind, RequestId, Rule,
-    Schedule, ShapeRef, Timeline, WriterId, is_time_family, matches_pieces, shorten, stable_hash,
-    suffix_collision, without_other_job,
+    Schedule, ShapeRef, Shared, Timeline, WriterId, is_time_family, matches_pieces, shorten,
+    stable_hash, suffix_collision, without_other_job,
 };
 pub(crate) use render::body::{Exposition, Sink};
 pub(crate) use render::gather::RenderOptions;
@@ -62,7 +62,8 @@ pub(crate) use sanitize::{
 };
 pub(crate) use select::{Selection, Selector};
 pub(crate) use state::{
-    Dirty, EntryReport, GroupStore, JobUsage, Removal, RemovalCause, RemovedKeys, Subset, View,
+    Dirty, EntryReport, Filler, GroupStore, JobUsage, Removal, RemovalCause, RemovedKeys, Subset,
+    View,
 };
 #[cfg(test)]
 pub(crate) use {

@@ -95,7 +95,7 @@ impl Engine {
             network,
         };
         let tasks = [
-            spawn(disk.clone().run(store.log.clone(), space.clone(), raft.ticks)),
+            spawn(disk.clone().run(store.clone(), space.clone(), raft.ticks)),
             spawn(link_monitor::run(raft.clone(), observer.clone())),
             spawn(heartbeat::run(raft.clone(), votes.clone())),
             spawn(campaign.run()),

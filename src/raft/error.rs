@@ -22,6 +22,9 @@ pub(crate) enum Unavailable {
     /// The request timed out in a queue, although the cluster works; nothing was proposed.
     #[error("this replica is overloaded, or its leader is: {0:.150}; try again")]
     Overloaded(String),
+    /// The store is not full, but this change must wait for memory or disk space; nothing was proposed.
+    #[error("the cluster is busy: {0:.150}; try again")]
+    Busy(String),
     /// The cluster has a quorum, but this replica cannot follow the leader or was paused; nothing was proposed.
     #[error("this replica is not keeping up: {0:.150}; try another replica")]
     Stalled(String),
@@ -65,6 +68,7 @@ impl Unavailable {
             Self::Timeout(detail)
             | Self::NoQuorum(detail)
             | Self::Overloaded(detail)
+            | Self::Busy(detail)
             | Self::Stalled(detail) => detail.clone(),
             Self::NotUpgraded(_) => "the upgrade has not ended".to_owned(),
             Self::DiskFull { .. } => "disk nearly full".to_owned(),

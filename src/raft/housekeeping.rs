@@ -60,8 +60,7 @@ impl Housekeeper {
             let result = async {
                 let has_space = state.snapshot_if_due(&self).await?;
                 let needs_space = self.needs_space();
-                let is_oversized =
-                    self.snapshots.is_oversized(self.raft.machine.view().state_bytes());
+                let is_oversized = self.snapshots.is_oversized(self.raft.machine.state_bytes());
                 if needs_space || is_oversized && self.snapshot_fits() {
                     self.free_space(is_oversized).await?;
                 }
@@ -92,13 +91,13 @@ impl Housekeeper {
     /// Whether a snapshot that frees space fits. It may use the disk reserve, because otherwise pushes
     /// would be rejected forever.
     fn snapshot_fits(&self) -> bool {
-        self.space.free() >= Some(self.raft.machine.view().state_bytes() + SNAPSHOT_MARGIN_BYTES)
+        self.space.free() >= Some(self.raft.machine.state_bytes() + SNAPSHOT_MARGIN_BYTES)
     }
 
     /// Whether the log has (nearly) filled the disk and snapshots would free much of it.
     fn needs_space(&self) -> bool {
         let reserve = self.space.reserve();
-        let state = self.raft.machine.view().state_bytes();
+        let state = self.raft.machine.state_bytes();
         let short = reserve.saturating_add(LOG_FILE_BYTES.saturating_add(state).saturating_mul(2));
         let log =
             || blocking::in_place(|| self.store.log.stats()).map_or(0, |log| log.bytes_on_disk);
@@ -193,7 +192,7 @@ impl SinceSnapshot {
         let bytes = appended.saturating_sub(self.bytes_before);
         let due = entries > 0 && (entries >= keeper.policy.entries || bytes >= keeper.policy.bytes);
         // A snapshot is about the state's size.
-        let needed = keeper.raft.machine.view().state_bytes().saturating_mul(2);
+        let needed = keeper.raft.machine.state_bytes().saturating_mul(2);
         let needed = keeper.space.reserve().saturating_add(needed);
         let free = keeper.space.free();
         let has_space = free.is_none_or(|free| free >= needed);

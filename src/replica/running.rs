@@ -91,17 +91,20 @@ impl Running {
                 .await?;
         let (raft, observer) = (engine.raft.clone(), engine.observer.clone());
         let time = AgreedTime { raft: raft.clone(), table: table.clone(), clock: options.clock };
-        let capacities = Capacities { raft: raft.clone(), table: table.clone() };
+        let capacities = Capacities {
+            raft: raft.clone(),
+            table: table.clone(),
+            space: space.clone(),
+            flags: options.limits,
+        };
         let formats = Arc::new(FormatSelector::new(time.clone(), window, identity.cluster));
         let proposer = Proposer::start(Arc::new(Committer {
             raft: raft.clone(),
             table: table.clone(),
             observer: observer.clone(),
-            space: space.clone(),
             time: time.clone(),
             capacities: capacities.clone(),
             formats: formats.clone(),
-            limits: options.limits,
             quotas: options.job_limits,
             admission: Admission::new(),
             log: Arc::downgrade(&log),
@@ -228,6 +231,7 @@ impl Running {
             disk_full: space.check().is_err(),
             uncommitted_ms: convert::millis(observer.uncommitted()),
             commits_slowly: status.is_leader() && outcomes.recent().is_slow,
+            volume_capacity: space.capacity(),
             measured_capacity: memory::measured_capacity(),
             ..stored
         }

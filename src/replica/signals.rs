@@ -9,6 +9,7 @@ use super::Replica;
 use super::running::Running;
 use super::status::{self, ClusterStatus};
 use crate::api::cluster::{Heartbeats, Issue};
+use crate::group::{BatchFormat, Shared};
 use crate::health::{Health, HealthLogger, Verdict, shared_nodes};
 use crate::pb::v1;
 use crate::runtime::{blocking, spawn};
@@ -63,6 +64,19 @@ impl Replica {
     /// The progress of the log format upgrade; `None`: Raft is not running.
     pub(crate) fn upgrade(&self) -> Option<UpgradeStatus> {
         Some(self.maybe_running()?.formats.status())
+    }
+
+    /// The use and the capacity of each limit that all jobs share.
+    pub(crate) fn shared_limits(&self) -> Vec<(Shared, u64, u64)> {
+        let Some(running) = self.maybe_running() else { return Vec::new() };
+        let (capacities, view) = (&running.members.capacities, running.raft.machine.view());
+        let memory =
+            capacities.smallest().if_limited().map(|it| (Shared::Memory, it.used(), it.total()));
+        let others = capacities.limits(BatchFormat::NEWEST).list();
+        memory
+            .into_iter()
+            .chain(others.map(|(limit, max)| (limit, view.totals.of(limit), max)))
+            .collect()
     }
 
     /// The cluster as this replica sees it, also without a leader.

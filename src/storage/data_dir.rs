@@ -257,6 +257,15 @@ impl DataDir {
         fsutil::free_bytes(&self.path).map_err(read_error(&self.path))
     }
 
+    /// The free space plus that of the log, the snapshots and the state database, which it can be traded for.
+    pub(crate) fn volume_bytes(&self) -> io::Result<u64> {
+        let free = fsutil::free_bytes(&self.path)?;
+        let stores = [self.raft_log(), self.snapshots(), self.state()];
+        let used: u64 = stores.iter().filter_map(|it| fsutil::bytes_on_disk(it).ok()).sum();
+        // A file may have been deleted before it was counted.
+        Ok(used + free.max(fsutil::free_bytes(&self.path)?))
+    }
+
     /// Holds back some space for when the disk is full. A replica also works without it.
     pub(crate) fn create_ballast(&self) {
         drop(ballast::create(&self.path));

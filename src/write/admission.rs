@@ -1,4 +1,4 @@
-//! Keeps changes out of the log for which a voter would have no memory.
+//! Keeps changes out of the log for which a voter would have no memory, or the log no disk space.
 //!
 //! Only the leader decides, and the log does not record why: applying never depends on memory.
 //!
@@ -11,14 +11,20 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
+use tokio::time::Instant;
 
+use super::attempt::MutationResult;
 use super::capacity::{Capacities, Capacity};
-use super::growth::{Overdraft, admit, margin, room_for_copies};
+use super::growth::{Overdraft, admit, room_for_copies, step};
 use super::pending::PendingChange;
 use super::verdict::Verdict;
 use crate::group::change::{Change, Mutation};
-use crate::group::{BatchHeader, Footprint, Forecast, Outcome, RequestId, Size, StateLimits};
+use crate::group::{
+    BatchHeader, Claim, Footprint, Forecast, GroupingKey, Outcome, RequestId, Size, StateLimits,
+};
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
+use crate::quorum::{Ability, Fault, Quorum};
+use crate::raft::log::disk_space;
 use crate::raft::{Raft, Unavailable};
 use crate::runtime::random::random;
 use crate::runtime::{blocking, spawn};
@@ -29,6 +35,10 @@ const SHARE_BYTES_MIN: u64 = 64 << 10;
 /// The reasons that a group shows for a withheld push. The deduplication window keeps them, so they are short.
 const FULL: &str = "no memory left (--limits.memory)";
 const INVALID: &str = "invalid; the log has the reason";
+const COMPACTING: &str = "the log is being compacted to free disk space";
+const IN_USE: &str = "other requests are using the memory (--limits.memory)";
+/// How long a store that is not nearly full may lack memory before it counts as full.
+const BUSY_MAX: Duration = Duration::from_secs(10);
 
 /// Fails for a change that even an empty cluster could not store.
 pub(crate) fn check_size(capacities: &Capacities, change: &Change) -> Result<(), Unavailable> {
@@ -39,7 +49,7 @@ pub(crate) fn check_size(capacities: &Capacities, change: &Change) -> Result<(),
         ..Footprint::default()
     };
     let capacity = Capacity { measured: None, state, ..capacities.smallest() };
-    let fits = capacity.free() > 2 * margin(&capacity);
+    let fits = capacity.free() > 2 * step(&capacity);
     // The limit may have been lowered since the group was stored.
     let is_stored = || {
         let view = capacities.raft.machine.view();
@@ -59,6 +69,49 @@ pub(super) fn first_entry(capacities: &Capacities, waiting: &[PendingChange]) ->
     let Some(first) = copies.first() else { return (waiting.len(), 0) };
     let count = copies.partition_point(|it| *it <= capacity.for_entries().max(*first));
     (count, copies.get(count - 1).copied().unwrap_or(0))
+}
+
+/// Reserves space in the leader's log for each change. `quorum` is given if a follower's disk is full.
+pub(super) fn judge_space(
+    Capacities { raft, space, .. }: &Capacities,
+    quorum: Option<Quorum>,
+    waiting: &[PendingChange],
+) -> (Vec<Verdict>, Vec<Option<disk_space::Reservation>>) {
+    let full = quorum.filter(|it| it.support(raft.me) == Ability::Commit);
+    let state = raft.machine.state_bytes();
+    let reserve = |mutation: &Mutation| {
+        if full.is_some() {
+            return space.check().and(Err(Unavailable::DiskFull { free: 0, needed: 0 }));
+        }
+        let growth = mutation.encoded_len() as u64;
+        space.try_reserve(growth, state).or_else(|_| {
+            // A job that may be filling the log leaves its share of the next snapshot free, which compacts it.
+            let job = |key: &GroupingKey| Some(2 * raft.machine.view().job(key.job())?.bytes);
+            let claim =
+                Claim { held: mutation.change.key().and_then(job), growth, is_update: false };
+            let reserved = space.try_reserve(growth, claim.leaves(0, 3 * state));
+            reserved.map_err(|full| {
+                if space.recovers(state) { Unavailable::Busy(COMPACTING.to_owned()) } else { full }
+            })
+        })
+    };
+    // A voter that has space is down, and may return in time.
+    let may_recover =
+        full.as_ref().is_some_and(|it| it.is_majority(|it| it.fault != Some(Fault::Space)));
+    let judge = |PendingChange { mutation, .. }: &PendingChange| {
+        let stores_data = matches!(
+            mutation.change,
+            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. }
+        );
+        match stores_data.then(|| reserve(mutation)).transpose() {
+            Ok(space) => (Verdict::Append, space),
+            Err(_) if may_recover => {
+                (Verdict::Withheld(MutationResult::Retry { proposed: false }), None)
+            }
+            Err(full) => (Verdict::Withheld(MutationResult::Decided(Err(full))), None),
+        }
+    };
+    waiting.iter().map(judge).unzip()
 }
 
 /// Counts admitted growth until it is dropped, by when the state must include it.
@@ -84,10 +137,17 @@ impl Drop for Reservation {
     }
 }
 
+/// What the leader remembers while the measured memory leaves large jobs no room.
+#[derive(Default)]
+struct Shortage {
+    overdraft: Overdraft,
+    since: Option<Instant>,
+}
+
 pub(crate) struct Admission {
     in_flight: Semaphore,
     /// Held while a batch is judged.
-    overdraft: Mutex<Overdraft>,
+    shortage: Mutex<Shortage>,
     unapplied: Arc<AtomicU64>,
 }
 
@@ -95,7 +155,7 @@ impl Admission {
     pub(crate) fn new() -> Admission {
         Admission {
             in_flight: Semaphore::new(SHARES as usize),
-            overdraft: Mutex::default(),
+            shortage: Mutex::default(),
             unapplied: Arc::default(),
         }
     }
@@ -126,7 +186,7 @@ impl Admission {
         verdicts: &mut [Verdict],
     ) -> Reservation {
         let machine = &capacities.raft.machine;
-        let mut overdraft = self.overdraft.lock().await;
+        let mut shortage = self.shortage.lock().await;
         let open = zip(waiting, verdicts).filter(|(_, it)| matches!(it, Verdict::Append));
         let open: Vec<_> = open.map(|(it, verdict)| (&it.mutation, verdict)).collect();
         let mutations = || open.iter().map(|it| it.0);
@@ -135,12 +195,14 @@ impl Admission {
             Reservation { unapplied: Arc::clone(&self.unapplied), bytes }
         };
         let (unapplied, capacity) = (self.unapplied.load(Relaxed), capacities.smallest());
-        overdraft.settle(&capacity);
+        if capacity.free() > 3 * step(&capacity) {
+            *shortage = Shortage::default();
+        }
         let worst = mutations().map(|it| Forecast::worst(&it.change, &capacity.state));
         let copies = machine.copies(mutations(), capacity.limit).pop().unwrap_or(0);
         let most: u64 = worst.map(|it| it.growth + it.work).sum();
         let most = if most == 0 { 0 } else { most + copies };
-        let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
+        let is_plentiful = 2 * (unapplied + most) + 2 * step(&capacity) <= capacity.free();
         let is_small = most <= capacity.limit.work().max(capacity.free() / 8);
         if most == 0 || is_plentiful && is_small && keeps_reasons(&capacity) {
             return reserve(most);
@@ -158,7 +220,7 @@ impl Admission {
         let header = BatchHeader { limits: StateLimits::default(), ..header };
         let room = room_for_copies(&capacity);
         let forecasts = blocking::in_place(|| {
-            let is_large = (margin(&capacity)..=room).contains(&copies);
+            let is_large = (step(&capacity)..=room).contains(&copies);
             let _lease = is_large.then(|| machine.lease(copies));
             machine.forecast(header, mutations(), room)
         });
@@ -167,7 +229,7 @@ impl Admission {
         let before = capacity.used();
         for ((mutation, verdict), forecast) in zip(open, forecasts) {
             if let Some(forecast) = forecast {
-                *verdict = judge(&mut capacity, &mut overdraft, mutation, forecast);
+                *verdict = judge(&mut capacity, &mut shortage, mutation, forecast);
             }
         }
         reserve(capacity.used() - before)
@@ -188,20 +250,31 @@ fn keeps_reasons(capacity: &Capacity) -> bool {
 /// Decides on one mutation, and adds what it admits to `capacity`.
 fn judge(
     capacity: &mut Capacity,
-    overdraft: &mut Overdraft,
+    Shortage { overdraft, since }: &mut Shortage,
     Mutation { id, change, body }: &Mutation,
     forecast: Forecast,
 ) -> Verdict {
     let is_invalid = forecast.rejection.is_some();
     // A change ahead of an invalid push may remove what the push conflicts with.
     let worst = (is_invalid && !matches!(change, Change::FailedPush { .. })).then(|| Forecast {
-        job_bytes: forecast.job_bytes,
+        job_memory: forecast.job_memory,
         ..Forecast::worst(change, &capacity.state)
     });
     if (!is_invalid || keeps_reasons(capacity))
         && admit(capacity, overdraft, worst.as_ref().unwrap_or(&forecast))
     {
         return Verdict::Append;
+    }
+    // A burst of requests lowers the measured capacity. It returns once they add nothing more.
+    let mut estimated = Capacity { measured: None, ..*capacity };
+    if !is_invalid
+        && admit(&mut estimated, overdraft, &forecast)
+        && !estimated.is_low()
+        && since.get_or_insert_with(Instant::now).elapsed() < BUSY_MAX
+    {
+        return Verdict::Withheld(MutationResult::Decided(Err(Unavailable::Busy(
+            IN_USE.to_owned(),
+        ))));
     }
     let is_import = change.as_import().is_some();
     let is_push = !matches!(change, Change::Push(it) if !it.kind.records_failure());

@@ -76,6 +76,7 @@ fn result_from_pb(proposed: v1::Proposed, repeat: bool, detail: &mut String) -> 
                 needed: why.needed_bytes,
             })),
             Kind::NotUpgraded => MutationResult::Decided(Err(Unavailable::NotUpgraded(why.detail))),
+            Kind::Busy => MutationResult::Decided(Err(Unavailable::Busy(why.detail))),
             kind => {
                 *detail = why.detail;
                 MutationResult::Retry { proposed: kind == Kind::Unknown }
@@ -107,6 +108,7 @@ fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
             Pb::Applied(v1::Applied { index, term, outcome, remarks })
         }
         Err(Unavailable::NotUpgraded(why)) => unavailable(Kind::NotUpgraded, why, (0, 0)),
+        Err(Unavailable::Busy(why)) => unavailable(Kind::Busy, why, (0, 0)),
         Err(err @ Unavailable::DiskFull { free, needed }) => {
             unavailable(Kind::DiskFull, err.cause(), (free, needed))
         }

@@ -1,15 +1,18 @@
-//! How much state the members have memory for. All store the same state, so the smallest voter decides.
+//! How much state the members have memory and disk space for.
 
 use std::sync::Arc;
 
-use crate::group::Footprint;
+use crate::group::{BatchFormat, Footprint, StateLimits};
 use crate::instrument::fault_injection::{Bug, bug};
+use crate::limits::Limits;
 use crate::memory::{self, Limit};
 use crate::peers::PeerTable;
-use crate::raft::Raft;
+use crate::raft::{DiskSpace, Raft};
 
 /// The memory of the deduplication window once it is full.
 const WINDOW_BYTES: u64 = 13 << 20;
+/// See [`StateLimits::margin_parts`].
+const MARGIN_PARTS: u64 = 16;
 
 /// The state in the memory of one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,12 +43,21 @@ impl Capacity {
                 .saturating_sub(self.limit.work())
     }
 
-    /// How large [`Capacity::used`] may get.
-    pub(crate) fn total(&self) -> u64 {
-        let estimated = self.limit.for_state() - self.window() / 2;
+    /// How large [`Capacity::used`] may get if the estimate is right.
+    pub(super) fn estimated(&self) -> u64 {
+        self.limit.for_state() - self.window() / 2
+    }
+
+    /// How large it may get by the last measurement, which a busy moment lowers too.
+    pub(super) fn usable(&self) -> u64 {
         let measured =
             self.measured.map(|it| it.saturating_sub(self.state.window.min(self.window())));
-        measured.map_or(estimated, |it| estimated.min(it.max(self.used()))).max(1)
+        measured.unwrap_or(u64::MAX).min(self.estimated())
+    }
+
+    /// The capacity that is reported. A measurement does not lower it below the use.
+    pub(crate) fn total(&self) -> u64 {
+        self.usable().max(self.used()).min(self.estimated()).max(1)
     }
 
     pub(crate) fn free(&self) -> u64 {
@@ -82,10 +94,29 @@ impl Capacity {
 pub(crate) struct Capacities {
     pub(crate) raft: Arc<Raft>,
     pub(crate) table: Arc<PeerTable>,
+    pub(crate) space: Arc<DiskSpace>,
+    pub(crate) flags: Limits,
 }
 
 impl Capacities {
-    /// The capacity of the smallest voter, by its last report of any age.
+    /// The limits for a log entry of this format.
+    pub(crate) fn limits(&self, format: BatchFormat) -> StateLimits {
+        let (groups, series) = (self.flags.groups as u64, self.flags.series as u64);
+        let is_shared = format >= BatchFormat::V7;
+        let (volume, margin_parts) = if is_shared { (self.volume(), MARGIN_PARTS) } else { (0, 0) };
+        StateLimits { groups, series, bytes: self.flags.state_bytes, volume, margin_parts }
+    }
+
+    /// The state bytes that the volumes of a quorum hold, so that other files on one disk stop no job.
+    fn volume(&self) -> u64 {
+        let (own, members) = (self.space.capacity(), self.raft.membership());
+        let reported = |id| self.table.last(id, |it| it.volume_capacity).flatten().or(own);
+        let mut volumes: Vec<_> = members.voter_ids().filter_map(reported).collect();
+        volumes.sort_unstable();
+        volumes.iter().nth_back(volumes.len() / 2).copied().unwrap_or(0)
+    }
+
+    /// The memory of the smallest voter, by its last report of any age. All would run out of it together.
     pub(crate) fn smallest(&self) -> Capacity {
         let members = self.raft.membership();
         let own = Capacity {
@@ -99,7 +130,7 @@ impl Capacities {
         let voters = voters.filter(|id| *id == self.raft.me || !bug(Bug::LeaderMemoryOnly));
         voters
             .map(|id| if id == self.raft.me { own } else { self.reported(id, own) })
-            .min_by_key(Capacity::total)
+            .min_by_key(Capacity::usable)
             .unwrap_or(own)
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
-use super::admission::{Admission, first_entry};
+use super::admission::{Admission, first_entry, judge_space};
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::capacity::Capacities;
 use super::format::FormatSelector;
@@ -19,18 +19,14 @@ use super::spans::BatchSpan;
 use super::time::AgreedTime;
 use super::verdict::Verdict;
 use crate::group::change::Mutation;
-use crate::group::{
-    BatchFormat, BatchHeader, JobLimits, JobQuota, StateLimits, encode_batch, encode_mutations,
-};
+use crate::group::{BatchFormat, BatchHeader, JobLimits, JobQuota, encode_batch, encode_mutations};
 use crate::instrument::fault_injection::{self, FailPoint};
-use crate::limits::{CLOCK_BEHIND_MAX, Limits};
+use crate::limits::CLOCK_BEHIND_MAX;
 use crate::pb::v1;
 use crate::peers::{CallError, Lane, PeerTable};
-use crate::quorum::{Ability, Fault};
-use crate::raft::log::disk_space::Reservation;
 use crate::raft::{
-    AppendError, Command, DiskSpace, Leader, LeaderPeer, Observer, Raft, Reply, Unavailable,
-    convert, make_room, wait_for_capacity,
+    AppendError, Command, Leader, LeaderPeer, Observer, Raft, Reply, Unavailable, convert,
+    make_room, wait_for_capacity,
 };
 use crate::storage::RaftLog;
 use crate::telemetry;
@@ -54,11 +50,9 @@ pub(crate) struct Committer {
     pub(crate) raft: Arc<Raft>,
     pub(crate) table: Arc<PeerTable>,
     pub(crate) observer: Arc<Observer>,
-    pub(crate) space: Arc<DiskSpace>,
     pub(crate) time: AgreedTime,
     pub(crate) capacities: Capacities,
     pub(crate) formats: Arc<FormatSelector>,
-    pub(crate) limits: Limits,
     /// Each entry carries the leader's limits on its jobs, so that all replicas enforce the same ones.
     pub(crate) quotas: Option<QuotaLookup>,
     pub(crate) admission: Admission,
@@ -131,9 +125,7 @@ impl Committer {
         let is_behind = || self.raft.machine.view().last_at().since(early) > CLOCK_BEHIND_MAX;
         let at = if early == late || is_behind() { late } else { early };
         let agreed_at = Some(late).filter(|late| *late != at);
-        let Limits { groups, series, state_bytes, .. } = self.limits;
-        let limits =
-            StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
+        let limits = self.capacities.limits(format);
         let hash_key =
             self.raft.machine.next_hash_key().filter(|_| self.capacities.smallest().can_rehash());
         Some(BatchHeader { format, hash_key, at, agreed_at, limits })
@@ -221,7 +213,8 @@ impl Committer {
         let Some(header) = self.batch_header(format, waiting) else {
             return self.retry_after_probe(waiting.len());
         };
-        let (mut verdicts, _space) = self.judge_space(waiting);
+        let quorum = self.table.has_full_disk().then(|| self.observer.quorum(&self.raft.status()));
+        let (mut verdicts, _space) = judge_space(&self.capacities, quorum, waiting);
         let judged = self.admission.judge(&self.capacities, header, waiting, &mut verdicts);
         let Ok(memory) = timeout_at(deadline, judged).await else {
             return Attempt::retry(waiting.len(), false, NO_MEMORY);
@@ -234,30 +227,12 @@ impl Committer {
         }
         let mut results = written.results.into_iter();
         let lacks_space =
-            |it: &Verdict| matches!(it, Verdict::NoSpace(MutationResult::Retry { .. }));
+            |it: &Verdict| matches!(it, Verdict::Withheld(MutationResult::Retry { .. }));
         let detail =
             if verdicts.iter().any(lacks_space) { NO_SPACE.to_owned() } else { written.detail };
         let position = self.raft.machine.last_applied().index_and_term();
         let results = verdicts.into_iter().map(|it| it.result(&mut results, position)).collect();
         Attempt { results, detail }
-    }
-
-    /// Admits the changes for which the leader's disk and those of a quorum have space, and reserves it.
-    fn judge_space(&self, waiting: &[PendingChange]) -> (Vec<Verdict>, Vec<Option<Reservation>>) {
-        let quorum = self.table.has_full_disk().then(|| self.observer.quorum(&self.raft.status()));
-        let full = quorum.filter(|it| it.support(self.raft.me) == Ability::Commit);
-        let is_full = full.is_some();
-        let may_recover =
-            full.is_some_and(|it| it.is_majority(|it| it.fault != Some(Fault::Space)));
-        let judge = |w: &PendingChange| match self.space.try_reserve_for(&w.mutation, is_full) {
-            Ok(space) => (Verdict::Append, space),
-            // A voter that has space is down, and may return in time.
-            Err(_) if may_recover => {
-                (Verdict::NoSpace(MutationResult::Retry { proposed: false }), None)
-            }
-            Err(full) => (Verdict::NoSpace(MutationResult::Decided(Err(full))), None),
-        };
-        waiting.iter().map(judge).unzip()
     }
 
     /// Writes one entry with `mutations` on behalf of `waiting`.

@@ -1,17 +1,18 @@
-//! Which jobs may still grow in a nearly full store. Pure.
+//! Applies [the rule for shared limits](Claim) to the memory of the smallest voter. Pure.
 
 use super::capacity::Capacity;
-use crate::group::{Forecast, Update};
+use crate::group::{Claim, Forecast, Update};
 
-/// What the largest jobs leave to smaller ones, and what updates may take beyond the capacity.
-pub(super) fn margin(capacity: &Capacity) -> u64 {
+/// A third of the margin. New job names stop at the capacity, large jobs two steps below, and small jobs
+/// one step above.
+pub(super) fn step(capacity: &Capacity) -> u64 {
     capacity.limit.reserve() / 16
 }
 
 /// The most stored data that one change may copy. [`admit`] keeps this above the largest copy.
 pub(super) fn room_for_copies(capacity: &Capacity) -> u64 {
     let beside_groups =
-        (capacity.total() + 2 * margin(capacity)).saturating_sub(capacity.state.groups);
+        (capacity.total() + 2 * step(capacity)).saturating_sub(capacity.state.groups);
     beside_groups + capacity.limit.work()
 }
 
@@ -29,16 +30,16 @@ pub(super) fn admit(
     if !is_repeat {
         after.state.largest_write = after.state.largest_write.max(forecast.work);
     }
-    let ceiling = if let Some(update) = forecast.update {
-        // Counts get longer as they rise, which no client can avoid.
-        let is_unavoidable = update == Update::Values && !forecast.adds_deadlines;
-        capacity.total() + margin(capacity) * if is_unavoidable { 2 } else { 1 }
-    } else {
-        // A job leaves as much free as it takes, so the largest jobs stop growing first.
-        capacity.total().saturating_sub(margin(capacity).min(forecast.job_bytes + forecast.growth))
+    let (used, step) = (capacity.used(), step(capacity));
+    let claim = Claim {
+        // The memory that is kept free for a large push is its job's, too.
+        held: forecast.job_memory.map(|it| it + forecast.work),
+        growth: after.used() - used,
+        is_update: forecast.update.is_some(),
     };
-    let fits = after.used() <= ceiling.max(capacity.used())
-        || overdraft.take(capacity, &after, forecast.job_bytes);
+    let fits_into = |total: u64| claim.fits(used, total + step, 3 * step);
+    let fits = fits_into(capacity.estimated())
+        && (claim.is_update || fits_into(capacity.usable()) || overdraft.take(claim, step / 2));
     if fits {
         *capacity = after;
     }
@@ -51,27 +52,17 @@ pub(super) fn admit(
 pub(super) struct Overdraft(u64);
 
 impl Overdraft {
-    /// Starts again from zero if the margin is free.
-    pub(super) fn settle(&mut self, capacity: &Capacity) {
-        if capacity.free() > margin(capacity) {
-            self.0 = 0;
-        }
-    }
-
-    /// Grants half a margin in total, and nothing beyond the estimated capacity.
-    fn take(&mut self, before: &Capacity, after: &Capacity, job_bytes: u64) -> bool {
-        let growth = after.used() - before.used();
-        let left = (margin(before) / 2).saturating_sub(self.0 + growth);
-        let fits = job_bytes + growth <= left.min(Capacity { measured: None, ..*after }.free());
-        if fits {
-            self.0 += growth;
-        }
+    fn take(&mut self, Claim { held, growth, .. }: Claim, most: u64) -> bool {
+        let fits = held.is_some_and(|held| self.0 + held + 2 * growth <= most);
+        self.0 += if fits { growth } else { 0 };
         fits
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
     use crate::group::Footprint;
     use crate::memory::Limit;
@@ -95,25 +86,46 @@ mod tests {
         ] {
             let mut full = capacity(100, 100);
             full.state.largest_write = 20 << 20;
-            let forecast =
-                Forecast { work: work_mib << 20, update: Some(update), ..Forecast::default() };
+            let (work, update) = (work_mib << 20, Some(update));
+            let forecast = Forecast { work, update, job_memory: Some(0), ..Forecast::default() };
             assert_eq!(admit(&mut full, &mut Overdraft::default(), &forecast), expected);
         }
     }
 
     #[test]
     fn small_jobs_have_a_limited_overdraft_on_the_measured_capacity() {
-        let mut overdraft = Overdraft::default();
-        let mut admitted_kib = |mut capacity: Capacity, job_bytes| {
-            overdraft.settle(&capacity);
-            let forecast = Forecast { growth: 1 << 10, job_bytes, ..Forecast::default() };
+        let admitted_kib = |mut capacity: Capacity, job_memory| {
+            let mut overdraft = Overdraft::default();
+            let forecast = Forecast { growth: 1 << 10, job_memory, ..Forecast::default() };
             (0..10_000).filter(|_| admit(&mut capacity, &mut overdraft, &forecast)).count()
         };
-        assert_eq!(admitted_kib(capacity(50, 49), 2 << 20), 0, "a large job");
-        assert_eq!(admitted_kib(capacity(100, 49), 0), 0, "beyond the estimate");
-        assert_eq!(admitted_kib(capacity(50, 49), 0), 1279);
-        assert_eq!(admitted_kib(capacity(40, 39), 0), 0, "a deletion that returned no memory");
-        assert_eq!(admitted_kib(capacity(40, 43), 9 << 20), 512);
-        assert_eq!(admitted_kib(capacity(50, 49), 0), 1279, "after the margin was free");
+        assert_eq!(admitted_kib(capacity(50, 40), Some(2 << 20)), 0, "a large job");
+        assert_eq!(admitted_kib(capacity(50, 40), None), 0, "new job names");
+        assert_eq!(admitted_kib(capacity(100, 40), Some(0)), 0, "beyond the estimate");
+        assert_eq!(admitted_kib(capacity(50, 40), Some(0)), 1279);
+    }
+
+    proptest! {
+        #[test]
+        fn a_runaway_stops_before_a_small_job(
+            growth in 100_u64..2_000_000,
+            kind in 0..3,
+            measured_mib in 60_u64..130,
+        ) {
+            let (mut store, mut overdraft) = (capacity(0, measured_mib), Overdraft::default());
+            let mut admits = |store: &mut Capacity, growth, job_memory, update| {
+                let forecast = Forecast { growth, job_memory, update, ..Forecast::default() };
+                admit(store, &mut overdraft, &forecast)
+            };
+            let (has_new_names, update) = (kind == 0, (kind == 1).then_some(Update::Values));
+            if update.is_some() {
+                store.measured = None;
+            }
+            let job = |store: &Capacity| Some(store.used()).filter(|_| !has_new_names);
+            while let held = job(&store) && admits(&mut store, growth, held, update) {}
+            prop_assert!(store.is_low(), "the alert comes first");
+            prop_assert!(has_new_names || admits(&mut store, 50_000, None, None), "a new job");
+            prop_assert!(admits(&mut store, 50_000, Some(50_000), None), "a small job");
+        }
     }
 }

@@ -7,8 +7,8 @@ use crate::group::change::Mutation;
 
 pub(super) enum Verdict {
     Append,
-    /// It stays out of the log for lack of disk space.
-    NoSpace(MutationResult),
+    /// It stays out of the log, for lack of free disk space or for a moment.
+    Withheld(MutationResult),
     /// It stays out of the log for lack of memory. The `record` marks its group as failed instead.
     NoMemory {
         outcome: Outcome,
@@ -21,7 +21,7 @@ impl Verdict {
     pub(super) fn logged<'a>(&'a self, change: &'a PendingChange) -> Option<&'a Mutation> {
         match self {
             Verdict::Append => Some(&change.mutation),
-            Verdict::NoSpace(_) => None,
+            Verdict::Withheld(_) => None,
             Verdict::NoMemory { record, .. } => record.as_ref(),
         }
     }
@@ -36,7 +36,7 @@ impl Verdict {
         let mut next = || written.next().unwrap_or(MutationResult::Retry { proposed: true });
         let (outcome, own) = match self {
             Verdict::Append => return next(),
-            Verdict::NoSpace(result) => return result,
+            Verdict::Withheld(result) => return result,
             Verdict::NoMemory { outcome, record } => (outcome, record.map(|_| next())),
         };
         let applied = match own.filter(|_| matches!(outcome, Outcome::Rejected(_))) {

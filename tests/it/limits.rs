@@ -213,6 +213,27 @@ fn the_group_limit_is_enforced() {
 }
 
 #[test]
+fn new_job_names_stop_first_and_every_report_names_them() {
+    let server = Server::start(&["--limits.groups=100"]);
+    let push = |path: &str| server.send("PUT", &format!("/metrics/job/{path}"), "a 1\n");
+    push("alive").ok_text();
+    let rejection = (0..100).map(|run| push(&format!("ci-{run}"))).find(|it| it.status != 200);
+    assert_rejected(&rejection.unwrap(), 507, "99 groups would be too near the limit of 100");
+    push("alive/instance/2").ok_text();
+
+    let usage = crate::ctl::ctl(&["usage", &format!("--endpoint={}", server.addr())]);
+    let page = server.get("/").replace("&#34;", "\"");
+    for text in [String::from_utf8(usage.stderr).unwrap(), page] {
+        assert!(
+            text.contains(r#"99% of --limits.groups, and 97 jobs named "ci-*" have 97%"#),
+            "{text}"
+        );
+    }
+    let series = r#"quorumgate_limit_usage_ratio{limit="groups",pushed_job="ci-*"}"#;
+    assert_eq!(server.metric(series), Some(0.99));
+}
+
+#[test]
 fn the_series_limit_is_enforced() {
     let server = Server::start(&["--limits.series=20"]);
     let series = |n: usize| -> String { (0..n).map(|i| format!("a{{x=\"{i}\"}} 1\n")).collect() };

@@ -77,7 +77,8 @@ impl Schedule {
         let seconds =
             if audited { plan.audits * (plan.hold_ms.0 + plan.gap_ms.0) / 1000 } else { seconds };
         // A runaway job needs time to fill the memory, and a workload with few scrapes.
-        let has_runaway = matches!(plan.guarantee, Some(Guarantee::Memory { .. }));
+        let has_runaway =
+            matches!(plan.guarantee, Some(Guarantee::Memory { .. } | Guarantee::Volume { .. }));
         let (kind, seconds) =
             if has_runaway { (Kind::Set, RUNAWAY_SECONDS) } else { (kind, seconds) };
         // One round of each of its two faults.

@@ -477,33 +477,37 @@ QuorumgateMemoryFilling:
   - when: two replicas pass 80%, one minute before the first rejection
     at: 2m
     series:
-      quorumgate_memory_used_bytes{@a}: 50 65 80 95
-      quorumgate_memory_used_bytes{@b}: 50 65 81 95
-      quorumgate_memory_capacity_bytes{@a}: 100x3
-      quorumgate_memory_capacity_bytes{@b}: 100x3
-    fires: quorumgate has reached 81% of its memory for stored data.
-    labels: {job: quorumgate}
+      quorumgate_limit_usage_ratio{@a,limit="memory",pushed_job="ci"}: 0.5 0.65 0.8 0.95
+      quorumgate_limit_usage_ratio{@b,limit="memory",pushed_job="ci"}: 0.5 0.65 0.81 0.95
+    fires: quorumgate has reached 81% of its memory for stored data, mainly through ci.
+    labels: {job: quorumgate, pushed_job: ci}
   - when: the use dips below the threshold
     at: 2m
     series:
-      quorumgate_memory_used_bytes{@a}: 79 80 79
-      quorumgate_memory_capacity_bytes{@a}: 100x2
-    fires: quorumgate has reached 80% of its memory for stored data.
-    labels: {job: quorumgate}
+      quorumgate_limit_usage_ratio{@a,limit="memory",pushed_job="ci"}: 0.79 0.8 0.79
+    fires: quorumgate has reached 80% of its memory for stored data, mainly through ci.
+    labels: {job: quorumgate, pushed_job: ci}
   - when: groups were deleted
     at: 6m
     series:
-      quorumgate_memory_used_bytes{@a}: 95 79x5
-      quorumgate_memory_capacity_bytes{@a}: 100x6
-  - when: the limit was raised
+      quorumgate_limit_usage_ratio{@a,limit="memory",pushed_job="ci"}: 0.95 0.79x5
+  - when: another limit is nearly reached
     at: 1m
     series:
-      quorumgate_memory_used_bytes{@a}: 95 95
-      quorumgate_memory_capacity_bytes{@a}: 100 200
-  - when: there is no limit
+      quorumgate_limit_usage_ratio{@a,limit="volume",pushed_job="ci"}: 0.95 0.95
+
+QuorumgateStoreFilling:
+  - when: new job names fill the volume
     at: 1m
     series:
-      quorumgate_memory_used_bytes{@a}: 95 95
+      quorumgate_limit_usage_ratio{@a,limit="volume",pushed_job="ci-*"}: 0.7 0.8
+      quorumgate_limit_usage_ratio{@a,limit="groups",pushed_job="ci-*"}: 0.7 0.79
+    fires: quorumgate has reached 80% of its volume limit, mainly through ci-*.
+    labels: {job: quorumgate, limit: volume, pushed_job: "ci-*"}
+  - when: the memory is nearly full
+    at: 1m
+    series:
+      quorumgate_limit_usage_ratio{@a,limit="memory",pushed_job="ci"}: 0.95 0.95
 
 QuorumgateDiskFilling:
   - when: little disk space is free

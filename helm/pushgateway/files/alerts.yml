@@ -282,15 +282,25 @@ groups:
       # No `for`, because a runaway job can use the rest within minutes. The range prevents flapping.
       - alert: QuorumgateMemoryFilling
         expr: |-
-          max by (namespace, job) (
-            max_over_time(quorumgate_memory_used_bytes{job="quorumgate"}[5m])
-              / quorumgate_memory_capacity_bytes{job="quorumgate"}
+          max by (namespace, job, pushed_job) (
+            max_over_time(quorumgate_limit_usage_ratio{job="quorumgate",limit="memory"}[5m])
           ) >= 0.8
         labels: {severity: warning}
         annotations:
           summary: The memory for stored data is nearly full.
-          description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its memory for stored data.'
+          description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its memory for stored data, mainly through {{ $labels.pushed_job }}.'
           runbook_url: docs/runbooks.md#quorumgatememoryfilling
+
+      - alert: QuorumgateStoreFilling
+        expr: |-
+          max by (namespace, job, limit, pushed_job) (
+            max_over_time(quorumgate_limit_usage_ratio{job="quorumgate",limit!="memory"}[5m])
+          ) >= 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: A limit that all jobs share is nearly reached.
+          description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its {{ $labels.limit }} limit, mainly through {{ $labels.pushed_job }}.'
+          runbook_url: docs/runbooks.md#quorumgatestorefilling
 
       - alert: QuorumgateDiskFilling
         expr: |-

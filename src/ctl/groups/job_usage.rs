@@ -2,7 +2,7 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::api::usage::{JobEntry, Usage};
+use crate::api::usage::{JobEntry, SharedLimit, Usage};
 use crate::ctl::{Answer, Failure, args, table};
 
 const NOT_ENFORCED: &str =
@@ -28,7 +28,8 @@ pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Answer, Failure> 
             .then(|| format!("{} of {} jobs; --limit lists more", rows.len(), usage.total.jobs)),
         (usage.limits_enforced == Some(false)).then(|| NOT_ENFORCED.to_owned()),
     ];
-    let notice = notices.into_iter().flatten().collect::<Vec<_>>().join("; ");
+    let warnings = usage.shared_limits.iter().map(SharedLimit::warning);
+    let notice = warnings.chain(notices).flatten().collect::<Vec<_>>().join("; ");
     Ok(if notice.is_empty() { Answer::ok(out) } else { Answer::with_notice(out, 0, &notice) })
 }
 

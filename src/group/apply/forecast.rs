@@ -3,7 +3,6 @@
 use super::plan::{NoWrite, Write, WriteKind};
 use super::retry::Attempt;
 use crate::group::change::{BatchHeader, Change, Mutation};
-use crate::group::check::Delta;
 use crate::group::model::footprint::{self, Footprint, Size};
 use crate::group::model::{Group, GroupFamily, Outcome};
 use crate::group::state::GroupStore;
@@ -23,8 +22,8 @@ pub(crate) struct Forecast {
     pub(crate) has_group: bool,
     /// Whether it gives its group the first TTL or expected interval.
     pub(crate) adds_deadlines: bool,
-    /// The accounted size of its job so far.
-    pub(crate) job_bytes: u64,
+    /// Its job's share of the state's memory so far; `None` for a new job.
+    pub(crate) job_memory: Option<u64>,
     /// Why it is invalid, if it is.
     pub(crate) rejection: Option<String>,
 }
@@ -115,8 +114,10 @@ impl GroupStore {
         if forecast.adds_deadlines {
             forecast.growth += footprint::DEADLINES_BYTES;
         }
-        let job_bytes = self.jobs.get(key.job()).map_or(0, |job| job.bytes);
-        Some(Forecast { has_group: group.is_some(), job_bytes, ..forecast })
+        let permille =
+            self.jobs.get(key.job()).map(|job| job.bytes * 1000 / self.totals.state_bytes);
+        let job_memory = permille.map(|it| self.footprint().groups / 1000 * it);
+        Some(Forecast { has_group: group.is_some(), job_memory, ..forecast })
     }
 
     fn measure(&self, write @ Write { plan, .. }: &Write<'_>) -> Forecast {
@@ -146,11 +147,7 @@ impl GroupStore {
         for old in plan.removed.iter().filter_map(|at| plan.stored(*at)) {
             removed += old.memory() + shape(&old.shape, 1) + leaves(old.name());
         }
-        let is_slight = |it: Delta| it.added <= it.removed + it.removed / 4;
-        let counts = plan.growth();
-        let is_update = counts.series.added <= counts.series.removed
-            && is_slight(counts.bytes)
-            && is_slight(plan.writer_bytes);
+        let is_update = plan.growth().is_update() && plan.writer_bytes.is_slight();
         let keeps_shapes = plan.pushed.iter().all(|it| it.new_shape.is_none());
         let growth = added.saturating_sub(removed);
         let work = plan.work();

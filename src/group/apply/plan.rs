@@ -3,7 +3,7 @@
 //! [`GroupStore::store`] carries the result out, and the memory forecast measures it.
 
 use crate::group::change::{BatchHeader, Change, Push, PushKind, Sources};
-use crate::group::check::{Checker, Effects, Growth, Plan};
+use crate::group::check::{Checker, Effects, Plan};
 use crate::group::model::{BatchFormat, Deadlines, FamilyRef, ImportTimes, Outcome, PUSH_OVERDUE};
 use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
@@ -130,28 +130,5 @@ impl GroupStore {
             index: &self.index,
             groups: &self.groups,
         }
-    }
-
-    /// Returns an error text if `growth` exceeds a limit. What does not grow passes even above a limit.
-    pub(super) fn exceeded_limit(
-        &self,
-        header: BatchHeader,
-        growth: &Growth<'_>,
-    ) -> Option<String> {
-        let totals = &self.totals;
-        let max = header.limits;
-        let checks = [
-            ("groups", "groups", totals.groups, growth.groups, max.groups),
-            ("series", "series", totals.series, growth.series, max.series),
-            ("bytes", "state-bytes", totals.state_bytes, growth.bytes, max.bytes),
-        ];
-        self.exceeded_job_limit(growth).or_else(|| {
-            checks.into_iter().find_map(|(what, flag, current, delta, max)| {
-                let count = delta.exceeding(current, max)?;
-                Some(format!(
-                    "{count} {what} would be more than the limit of {max} (--limits.{flag})"
-                ))
-            })
-        })
     }
 }

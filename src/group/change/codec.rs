@@ -60,10 +60,13 @@ impl Batch {
         if hash_key.is_none() && !batch.hash_key.is_empty() {
             return Err(DecodeError::Malformed("hash key"));
         }
-        let groups = batch.groups_max;
-        let series = batch.series_max;
-        let bytes = batch.bytes_max;
-        let limits = StateLimits { groups, series, bytes };
+        let limits = StateLimits {
+            groups: batch.groups_max,
+            series: batch.series_max,
+            bytes: batch.bytes_max,
+            volume: batch.volume_max,
+            margin_parts: batch.margin_parts,
+        };
         let at = UnixNanos(batch.at_nanos);
         let agreed_at = batch.agreed_at_nanos.map(UnixNanos);
         let terms = BatchHeader { format, hash_key, at, agreed_at, limits };
@@ -89,6 +92,8 @@ pub(crate) fn encode_batch<'a>(
         groups_max: limits.groups,
         series_max: limits.series,
         bytes_max: limits.bytes,
+        volume_max: limits.volume,
+        margin_parts: limits.margin_parts,
         mutations: encode_mutations(mutations),
         hash_key: hash_key.map(|key| Bytes::copy_from_slice(&key)).unwrap_or_default(),
     };

@@ -7,6 +7,7 @@ use prost::Message as _;
 use super::{Addition, Deletion, JobLimits, Push, Sources};
 use crate::group::model::{
     BatchFormat, GroupingKey, HashKey, KeyedBody, MixedTypes, PackedFamilies, RequestId, Schedule,
+    Shared,
 };
 use crate::group::select::Selection;
 use crate::time::clock::UnixNanos;
@@ -200,6 +201,19 @@ pub(crate) struct StateLimits {
     pub(crate) series: u64,
     /// The maximum size, as [`crate::group::View::state_bytes`] counts it.
     pub(crate) bytes: u64,
+    /// From format 7 on: the maximum size that the data volumes of a quorum hold.
+    pub(crate) volume: u64,
+    /// From format 7 on: one of this many parts of each limit is its margin.
+    pub(crate) margin_parts: u64,
+}
+
+impl StateLimits {
+    /// The limits that are set.
+    pub(crate) fn list(self) -> impl Iterator<Item = (Shared, u64)> {
+        let limits = [Shared::Groups, Shared::Series, Shared::StateBytes, Shared::Volume];
+        let values = [self.groups, self.series, self.bytes, self.volume];
+        limits.into_iter().zip(values).filter(|(_, max)| *max > 0)
+    }
 }
 
 /// The parameters that all mutations of a log entry share.

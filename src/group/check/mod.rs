@@ -19,7 +19,7 @@ mod updates;
 
 pub(crate) use consistency::{COLLECTED_BEFORE, Checker, wrong_family_kind};
 pub(crate) use merge::Merger;
-pub(crate) use plan::{Delta, Growth, NewShape, Plan, PlannedFamily, Planner};
+pub(crate) use plan::{Growth, NewShape, Plan, PlannedFamily, Planner};
 pub(crate) use pushed::Pushed;
 pub(crate) use series::{Effects, Moves};
 pub(crate) use settings::{MergeSettings, NEVER, Room};

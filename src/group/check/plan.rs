@@ -411,6 +411,11 @@ pub(crate) struct Delta {
 }
 
 impl Delta {
+    /// Whether it adds at most a quarter more than it removes.
+    pub(crate) fn is_slight(self) -> bool {
+        self.added <= self.removed + self.removed / 4
+    }
+
     /// The count after this change, if it is higher than `current` and than the limit `max` (0: none).
     pub(crate) fn exceeding(self, current: u64, max: u64) -> Option<u64> {
         let count = current.saturating_add(self.added).saturating_sub(self.removed);
@@ -428,6 +433,11 @@ impl<'a> Growth<'a> {
             series: added(TIME_FAMILIES.len() as u64),
             bytes: added(time_bytes(key)),
         }
+    }
+
+    /// Whether it adds no series, and lengthens values and labels only slightly.
+    pub(crate) fn is_update(&self) -> bool {
+        self.series.added <= self.series.removed && self.bytes.is_slight()
     }
 
     fn subtract(&mut self, family: Option<&GroupFamily>) {

@@ -23,7 +23,7 @@ use super::group_items::{
 use super::writers::{WRITER, decode_writer};
 use super::{RecentEntry, Remembered, Stamp};
 use crate::group::model::{
-    BatchFormat, Digest, GroupFamily, GroupingKey, HashKey, Outcome, Writer, Writers,
+    BatchFormat, Digest, GroupFamily, GroupingKey, HashKey, Outcome, Shared, Writer, Writers,
     decode_hash_key, decode_request_id, is_time_family,
 };
 use crate::pb::v1;
@@ -61,6 +61,15 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
+    /// Like [`super::JobUsage::of`], for all jobs.
+    pub(crate) fn of(&self, limit: Shared) -> u64 {
+        match limit {
+            Shared::Groups => self.groups,
+            Shared::Series => self.series,
+            Shared::Memory | Shared::Volume | Shared::StateBytes => self.state_bytes,
+        }
+    }
+
     /// The newest log format among the applied entries; `None`: no batch has been applied.
     pub(crate) fn newest_format(&self) -> Option<BatchFormat> {
         (self.applied_index > 0).then_some(self.format)

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry, Keyed};
-use crate::group::model::{Group, GroupingKey};
+use crate::group::model::{Group, GroupingKey, Shared};
 
 /// Average number of jobs per chunk.
 const CHUNK_JOBS: u32 = 16;
@@ -36,6 +36,15 @@ impl JobUsage {
     /// The value of the label `job`.
     pub(crate) fn job(&self) -> &str {
         self.key.job()
+    }
+
+    /// How much of a limit the job uses. Its share of the memory is about that of the state bytes.
+    pub(crate) fn of(&self, limit: Shared) -> u64 {
+        match limit {
+            Shared::Groups => self.groups,
+            Shared::Series => self.series,
+            Shared::Memory | Shared::Volume | Shared::StateBytes => self.bytes,
+        }
     }
 
     pub(crate) fn empty(group: &Group) -> JobUsage {

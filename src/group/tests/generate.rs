@@ -286,8 +286,10 @@ fn batches_of(
     let mutation =
         (0..200_u64, change).prop_map(|(number, change)| Mutation::new(id(number), change));
     let limit = || pick(&[0, 0, 0, 0, 3, 20]);
-    let limits = (limit(), limit(), pick(&[0, 0, 0, 0, 2000, 8000]))
-        .prop_map(|(groups, series, bytes)| StateLimits { groups, series, bytes });
+    let limits =
+        (limit(), limit(), pick(&[0, 0, 0, 0, 2000, 8000])).prop_map(|(groups, series, bytes)| {
+            StateLimits { groups, series, bytes, ..StateLimits::default() }
+        });
     // Steps of 300 ms, and occasionally of two minutes.
     let step = prop_oneof![20 => -1_i64..5, 1 => pick(&[-400, 400])];
     let format_and_key = pick(&[

@@ -285,7 +285,7 @@ fn limits() {
     let mut fixture = Fixture::with([put("j", "a 1\n")]);
     let over = |text: &str| Outcome::OverLimit(text.to_owned());
     let mut apply = |change, groups, series| {
-        fixture.apply_within(change, StateLimits { groups, series, bytes: 0 })
+        fixture.apply_within(change, StateLimits { groups, series, ..StateLimits::default() })
     };
     let groups = over("2 groups would be more than the limit of 1 (--limits.groups)");
     assert_eq!(apply(put("k", "a 1\n"), 1, 0), groups);

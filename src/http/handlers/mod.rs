@@ -15,5 +15,6 @@ pub(super) mod push;
 mod push_body;
 mod push_request;
 pub(super) mod scrape;
+mod shared_limits;
 pub(super) mod unmatched;
 pub(crate) mod usage;

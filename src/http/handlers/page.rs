@@ -6,6 +6,8 @@ use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
 use super::groups::run_in_parser_slot;
+use super::shared_limits;
+use crate::api::cluster::Issue;
 use crate::http::capacity::budget::Exhausted;
 use crate::http::page::{PageContext, base_url};
 use crate::http::request::parameters::Parameters;
@@ -35,13 +37,17 @@ pub(in crate::http) async fn status_page(
     };
     let view = restrict(&ctx, view).await?;
     let shows_all = ctx.caller.may_read_all();
-    let status = state.replica.status();
+    let (mut status, shared) = (state.replica.status(), state.replica.shared_limits());
     let (options, render_page) = (state.options.clone(), state.render_page);
     let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = base_url(&options, host);
     let has_selector = parameters.text("match").is_some();
     let render = move || {
         let (view, options) = (&view, &options);
+        let warnings =
+            shared_limits::describe(shared, view).into_iter().filter_map(|it| it.warning());
+        let remedy = "delete the groups that are not needed, or raise the limit";
+        status.info.notices.extend(warnings.map(|text| Issue::notice("limit", text, remedy)));
         render_page(&PageContext {
             view,
             shows_all,

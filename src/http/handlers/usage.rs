@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 
+use super::shared_limits;
 use crate::api::json::LazyList;
-use crate::api::usage::{JobEntry, Totals, Usage};
+use crate::api::usage::{JobEntry, SharedLimit, Totals, Usage};
 use crate::group::{BatchFormat, JobUsage, View};
 use crate::http::jobs::limits::{CurrentLimits, Resource};
 use crate::http::request::parameters::Parameters;
@@ -47,6 +48,7 @@ pub(in crate::http) async fn usage(
 
     let limits = state.options.job_limits.current();
     let limits_enforced = limits.is_some().then(|| are_limits_enforced(&state));
+    let shared = if ctx.caller.may_read_all() { state.replica.shared_limits() } else { Vec::new() };
     let response = state.outlet(&ctx).json(move |out| {
         let name = parameters.text("job");
         let jobs = view.jobs().filter(|job| name.is_none_or(|name| name == job.job()));
@@ -79,7 +81,8 @@ pub(in crate::http) async fn usage(
                 groups_limit,
             }
         });
-        out.document(&Usage { total, jobs: LazyList(jobs), limits_enforced });
+        let shared_limits = shared_limits::describe(shared.clone(), &view);
+        out.document(&Usage { total, jobs: LazyList(jobs), limits_enforced, shared_limits });
     });
     Ok(state.with_position(response.await?, position))
 }
@@ -106,7 +109,14 @@ pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     let count = state.settings().limits.usage_jobs;
     let limits = state.options.job_limits.current();
     gauges.job_limits_enforced = limits.is_some().then(|| are_limits_enforced(state));
+    let shared = state.replica.shared_limits();
     offload(view.job_count() > HEAVY_SERIES, move || {
+        for SharedLimit { limit, used, capacity, job, .. } in shared_limits::describe(shared, &view)
+        {
+            gauges
+                .shared_limits
+                .insert((limit, job.unwrap_or_default()), LimitUse { used, max: capacity });
+        }
         for job in ranked(view.jobs(), |job| job.bytes, false, (0, count)) {
             // Truncated names can collide. Add them up, because a series must not appear twice.
             let totals = gauges.jobs.entry(label_value(job)).or_default();
@@ -118,7 +128,10 @@ pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
             for resource in Resource::ALL {
                 for (job, used) in nearest_to_limit(&view, &limits, resource, count) {
                     // Of truncated names that collide, the first is the nearest.
-                    gauges.job_limits.entry((resource.name(), label_value(job))).or_insert(used);
+                    gauges
+                        .job_limits
+                        .entry((resource.name().to_owned(), label_value(job)))
+                        .or_insert(used);
                 }
             }
         }

@@ -192,7 +192,7 @@ impl ApiError {
             Self::Unavailable(unavailable) => match unavailable {
                 Unavailable::Timeout(_) => retry(Code::TIMEOUT, Reason::Timeout),
                 Unavailable::NoQuorum(_) => retry(Code::NO_QUORUM, Reason::NoQuorum),
-                Unavailable::Overloaded(_) => busy,
+                Unavailable::Overloaded(_) | Unavailable::Busy(_) => busy,
                 Unavailable::Stalled(_) => retry(Code::REPLICA_STALLED, Reason::Timeout),
                 Unavailable::Starting(_) => retry(Code::STARTING, Reason::NoQuorum),
                 Unavailable::TooStale { .. } => retry(Code::TOO_STALE, Reason::NoQuorum),

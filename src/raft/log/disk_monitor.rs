@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::disk_space::DiskSpace;
+use super::store::LogStore;
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::peers::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
 use crate::quorum::Fault;
 use crate::runtime::{Ticks, blocking};
-use crate::storage::RaftLog;
+use crate::storage::{DataDir, RaftLog};
 
 /// The slowest fsync that a failover tolerates.
 const LATENCY_MAX: Duration = Duration::from_millis(2500);
@@ -67,10 +69,11 @@ impl Waits {
 
 impl DiskMonitor {
     /// Probes the disk and samples its free space.
-    pub(crate) async fn run(self, log: Arc<RaftLog>, space: Arc<DiskSpace>, ticks: Ticks) {
+    pub(crate) async fn run(self, store: LogStore, space: Arc<DiskSpace>, ticks: Ticks) {
+        let LogStore { log, owner: (data_dir, _), .. } = store;
         let writes = self.probe_writes(&log, ticks);
         let reads = self.probe_reads(&log, ticks);
-        tokio::join!(biased; writes, reads, sample_space(&log, &space, ticks));
+        tokio::join!(biased; writes, reads, sample_space(&log, &data_dir, &space, ticks));
     }
 
     /// The stall of this disk, if it has one.
@@ -130,10 +133,15 @@ impl DiskMonitor {
 }
 
 /// Samples the free space while the log writes. An idle log does so with each probe.
-async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
+async fn sample_space(
+    log: &Arc<RaftLog>,
+    data_dir: &Arc<DataDir>,
+    space: &DiskSpace,
+    ticks: Ticks,
+) {
     let mut ticks = ticks.every(MONITOR_INTERVAL);
     let mut is_unknown = false;
-    let mut sampled_at = None;
+    let (mut sampled_at, mut measured) = (None, None::<(Instant, u64)>);
     loop {
         ticks.tick().await;
         let (steps, is_busy) = log.write_progress();
@@ -154,8 +162,17 @@ async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
             }
             _ => {}
         }
-        if let Ok(free) = free {
-            space.set_free(free);
+        let Ok(free) = free else { continue };
+        space.set_free(free);
+        // This reads directories, so an idle replica skips it.
+        if measured
+            .is_none_or(|(at, was)| at.elapsed() >= PROBE_INTERVAL && was.abs_diff(free) > 1 << 20)
+        {
+            let data_dir = Arc::clone(data_dir);
+            if let Ok(Ok(bytes)) = blocking::spawn_blocking(move || data_dir.volume_bytes()).await {
+                space.set_volume(bytes);
+                measured = Some((Instant::now(), free));
+            }
         }
     }
 }

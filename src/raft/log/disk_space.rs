@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::group::change::{Change, Mutation};
+use crate::limits::LOG_FILE_BYTES;
 use crate::raft::error::Unavailable;
 use crate::runtime::LogThrottle;
 use crate::storage::BALLAST_BYTES;
@@ -19,6 +19,8 @@ const UNKNOWN: u64 = u64::MAX;
 pub(crate) struct DiskSpace {
     free: AtomicU64,
     reserved: AtomicU64,
+    /// See `DataDir::volume_bytes`.
+    volume: AtomicU64,
     /// Free space below which pushes are rejected (`--limits.disk-free-bytes`); 0 disables the check.
     reserve: u64,
     log_throttle: LogThrottle,
@@ -36,6 +38,7 @@ impl DiskSpace {
         DiskSpace {
             free: AtomicU64::new(UNKNOWN),
             reserved: AtomicU64::new(0),
+            volume: AtomicU64::new(UNKNOWN),
             reserve,
             log_throttle: LogThrottle::default(),
         }
@@ -49,6 +52,29 @@ impl DiskSpace {
     /// The free bytes; `None` before the first sample.
     pub(crate) fn free(&self) -> Option<u64> {
         Some(self.free.load(Ordering::Relaxed)).filter(|free| *free != UNKNOWN)
+    }
+
+    pub(crate) fn set_volume(&self, bytes: u64) {
+        self.volume.store(bytes, Ordering::Relaxed);
+    }
+
+    /// How many state bytes the volume holds, and what it keeps for the log. The state needs its size four
+    /// times: for two snapshots, for the next one, and for the log that grows meanwhile.
+    fn shares(&self) -> Option<(u64, u64)> {
+        let volume = self.volume.load(Ordering::Relaxed);
+        let usable = volume.saturating_sub(self.reserve);
+        let log = (usable / 3).min(6 * LOG_FILE_BYTES);
+        (volume != UNKNOWN && self.reserve > 0).then_some((((usable - log) / 4).max(1), log))
+    }
+
+    /// How many state bytes the volume holds; `None` if that is unknown, or the check is disabled.
+    pub(crate) fn capacity(&self) -> Option<u64> {
+        Some(self.shares()?.0)
+    }
+
+    /// Whether compacting the log will free space for pushes beside a state of this size.
+    pub(crate) fn recovers(&self, state_bytes: u64) -> bool {
+        self.shares().is_some_and(|(most, log)| state_bytes <= most && log > LOG_FILE_BYTES)
     }
 
     /// The free space that pushes must leave untouched.
@@ -102,29 +128,14 @@ impl DiskSpace {
         result.is_ok()
     }
 
-    /// Reserves log space for a mutation. Mutations that store no group data are always admitted.
-    /// `is_quorum_full`: too few followers have space for the others.
-    pub(crate) fn try_reserve_for(
+    /// Reserves `bytes`, if that leaves the reserve and `spare` bytes untouched.
+    pub(crate) fn try_reserve(
         self: &Arc<Self>,
-        mutation: &Mutation,
-        is_quorum_full: bool,
-    ) -> Result<Option<Reservation>, Unavailable> {
-        match mutation.change {
-            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. } if is_quorum_full => {
-                self.check().and(Err(Unavailable::DiskFull { free: 0, needed: 0 }))
-            }
-            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. } => {
-                self.try_reserve(mutation.encoded_len() as u64).map(Some)
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Reserves `bytes`, if that leaves the reserve untouched.
-    pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64) -> Result<Reservation, Unavailable> {
+        bytes: u64,
+        spare: u64,
+    ) -> Result<Reservation, Unavailable> {
         let others = self.reserved.fetch_add(bytes, Ordering::Relaxed);
-        if let Err(err) = self.check_free(self.reserve.saturating_add(others).saturating_add(bytes))
-        {
+        if let Err(err) = self.check_free((self.reserve + others + spare).saturating_add(bytes)) {
             self.reserved.fetch_sub(bytes, Ordering::Relaxed);
             return Err(err);
         }
@@ -156,21 +167,21 @@ mod tests {
     #[test]
     fn reserves_no_more_than_is_free() {
         let space = Arc::new(DiskSpace::new(100));
-        drop(space.try_reserve(u64::MAX).unwrap());
+        drop(space.try_reserve(u64::MAX, 0).unwrap());
         space.set_free(150);
-        let first = space.try_reserve(30).unwrap();
+        let first = space.try_reserve(30, 0).unwrap();
         let err = Unavailable::DiskFull { free: 150, needed: 160 };
-        assert_eq!(space.try_reserve(30).unwrap_err(), err);
-        let second = space.try_reserve(20).unwrap();
+        assert_eq!(space.try_reserve(30, 0).unwrap_err(), err);
+        let second = space.try_reserve(20, 0).unwrap();
         assert_eq!(space.check(), Ok(()));
         // A dropped reservation counts as used until the next sample.
         drop(first);
         assert_eq!(space.free(), Some(120));
-        assert!(space.try_reserve(1).is_err());
+        assert!(space.try_reserve(1, 0).is_err());
         drop(second);
         space.set_free(140);
-        assert!(space.try_reserve(40).is_ok());
-        assert!(space.try_reserve(1).is_err());
+        assert!(space.try_reserve(40, 0).is_ok());
+        assert!(space.try_reserve(1, 0).is_err());
         space.set_free(99);
         assert!(space.check().is_err());
         assert!(space.check_replicated(49).is_ok());
@@ -200,7 +211,7 @@ mod tests {
     fn a_zero_reserve_disables_the_check() {
         let space = Arc::new(DiskSpace::new(0));
         space.set_free(0);
-        assert!(space.try_reserve(1000).is_ok());
+        assert!(space.try_reserve(1000, 0).is_ok());
         assert_eq!(space.check(), Ok(()));
         assert!(space.has_headroom() && !space.is_low());
     }

@@ -37,7 +37,7 @@ pub(crate) struct LogStore {
     traced: Arc<TraceContexts>,
     pub(crate) votes: Votes,
     /// The log's data directory and identity, for marking it as untrusted.
-    owner: (Arc<DataDir>, Identity),
+    pub(super) owner: (Arc<DataDir>, Identity),
 }
 
 impl LogStore {

@@ -58,7 +58,7 @@ pub(crate) async fn receive(
     let header = header.ok_or_else(|| failed(&"the first chunk has no header"))?;
     let vote = header.vote.as_ref().map(convert::vote_from_pb);
     let vote = vote.ok_or_else(|| failed(&"the header has no vote"))?;
-    let _reservation = space.try_reserve(header.bytes).map_err(|err| failed(&err))?;
+    let _reservation = space.try_reserve(header.bytes, 0).map_err(|err| failed(&err))?;
 
     let mut incoming = blocking::in_place(|| snapshots.receive()).map_err(|err| failed(&err))?;
     let mut bytes = 0;

@@ -47,6 +47,7 @@ pub(crate) struct Machine {
 /// What readers need of the store, without waiting while an entry is applied.
 struct Summary {
     footprint: Footprint,
+    state_bytes: u64,
     newest_format: Option<BatchFormat>,
     has_hash_key: bool,
     next_deadline: Option<UnixNanos>,
@@ -60,7 +61,8 @@ impl Summary {
         memory::set_state(groups + window, deletion + largest_write + footprint.further_copy());
         let totals = store.totals();
         let (newest_format, has_hash_key) = (totals.newest_format(), totals.hash_key.is_some());
-        Summary { footprint, newest_format, has_hash_key, next_deadline: store.next_deadline() }
+        let (state_bytes, next_deadline) = (totals.state_bytes, store.next_deadline());
+        Summary { footprint, state_bytes, newest_format, has_hash_key, next_deadline }
     }
 }
 
@@ -160,6 +162,10 @@ impl Machine {
 
     pub(crate) fn footprint(&self) -> Footprint {
         self.summary.lock().footprint
+    }
+
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.summary.lock().state_bytes
     }
 
     /// Frees the lists of deleted groups.

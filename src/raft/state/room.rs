@@ -45,20 +45,18 @@ impl Machine {
         lease
     }
 
-    /// Leases the memory for applying a batch, unless that is plentiful.
-    pub(super) fn make_room(&self, batch: &Batch) -> Option<Lease> {
+    /// What applying a batch takes for a moment, how much the state grows at most, and the stored data that
+    /// is copied. What is negligible under `limit` is omitted.
+    fn estimate(&self, batch: &Batch, limit: Limit) -> [u64; 3] {
         let state = self.footprint();
-        let (mut work, mut growth, mut renaming) = (0, 0, 0);
+        let (mut work, mut growth) = (0, 0);
         for Mutation { change, .. } in &batch.mutations {
             let worst = Forecast::worst(change, &state);
             // The copies for replication exist already.
             work = (worst.work / 2 + if change.is_bulk() { state.deletion } else { 0 }).max(work);
             growth += worst.growth;
-            renaming += change.size().map_or(0, Size::renaming);
         }
-        let large = memory::limit().reserve() / 8;
-        let is_large = growth > large;
-        if state.deletion > large {
+        if state.deletion > limit.reserve() / 8 {
             let view = self.view();
             let families = |Mutation { change, .. }: &Mutation| {
                 let group = change.key().and_then(|key| view.group(key));
@@ -67,9 +65,16 @@ impl Machine {
             };
             work = state.copied_for(batch.mutations.iter().map(families).sum()).max(work);
         }
-        let copies = self.copies(batch.mutations.iter(), memory::limit()).pop().unwrap_or(0)
+        let copies = self.copies(batch.mutations.iter(), limit).pop().unwrap_or(0)
             + batch.mutations.iter().filter_map(|it| self.expiry_copies(&it.change)).sum::<u64>();
-        work = work.max(copies);
+        [work.max(copies), growth, copies]
+    }
+
+    /// Leases the memory for applying a batch, unless that is plentiful.
+    pub(super) fn make_room(&self, batch: &Batch) -> Option<Lease> {
+        let [work, mut growth, copies] = self.estimate(batch, memory::limit());
+        let large = memory::limit().reserve() / 8;
+        let is_large = growth > large;
         if memory::is_plentiful(work + growth) {
             return (is_large || copies > large).then(|| memory::make_room(work + growth));
         }
@@ -77,9 +82,53 @@ impl Machine {
             if is_large {
                 let _lease = self.lease(work);
                 let forecasts = self.forecast(batch.terms, batch.mutations.iter(), u64::MAX);
+                let sizes = batch.mutations.iter().filter_map(|it| it.change.size());
+                let renaming = sizes.map(Size::renaming).sum();
                 growth = forecasts.iter().flatten().map(|it| it.growth).sum::<u64>().max(renaming);
             }
             Some(self.lease(work + growth))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::LazyLock;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::group::tests::large::{changes, store};
+    use crate::group::{GroupStore, RequestId, StateLimits};
+    use crate::instrument::peak_memory::measure;
+    use crate::raft::state::last_applied::LastApplied;
+    use crate::raft::types::{Command, Entry, Payload, log_id};
+    use crate::telemetry::Metrics;
+    use crate::time::clock::UnixNanos;
+
+    /// What any entry may take without a lease: a fiftieth of the smallest reserve.
+    const UNLEASED_BYTES: u64 = 800 << 10;
+    static STORE: LazyLock<GroupStore> = LazyLock::new(store);
+
+    proptest! {
+        #![proptest_config(ProptestConfig { max_shrink_iters: 20, ..ProptestConfig::with_cases(24) })]
+
+        #[test]
+        #[ignore = "slow"]
+        fn an_entry_allocates_at_most_what_is_leased_while_a_reader_keeps_the_state(
+            entries in prop::collection::vec(prop::collection::vec(changes(), 1..4), 1..4),
+        ) {
+            let machine = Machine::new(STORE.clone(), LastApplied::default(), Metrics::new());
+            for (entry, index) in entries.iter().zip(1_000_000_u64..) {
+                let ids = (0..).map(|n: u128| RequestId((n << 64 | u128::from(index)).to_be_bytes()));
+                let mutations = ids.zip(entry).map(|(id, it)| Mutation::new(id, it.build())).collect();
+                let batch = Batch::new(UnixNanos(1 << 50), StateLimits::default(), mutations);
+                let [work, growth, _] = machine.estimate(&batch, Limit(0));
+                let payload = Payload::Normal(Command::from(batch.encode()));
+                let (_reader, logged) = (machine.view(), Entry { log_id: log_id(1, 1, index), payload });
+                let peak = measure(|| machine.apply(&logged).unwrap()).1.peak as u64;
+                prop_assert!(peak <= work + growth + UNLEASED_BYTES, "{entry:?}: {peak} > {work} + {growth}");
+            }
+        }
     }
 }

@@ -188,7 +188,7 @@ struct Thread {
 impl Thread {
     fn run(mut self, commands: &Receiver<WriterCommand>) {
         // An early write would compete with the replay of the log. It takes about 1 ns for each byte.
-        let loaded_bytes = self.db.as_ref().map_or(0, |_| self.machine.view().state_bytes());
+        let loaded_bytes = self.db.as_ref().map_or(0, |_| self.machine.state_bytes());
         let mut interval = interval_after(Duration::from_nanos(loaded_bytes));
         loop {
             let command = self.wait(commands, interval);
@@ -262,7 +262,7 @@ impl Thread {
                 return self.recreate();
             }
             // sled rewrites a small item's neighbours too, at worst the entire state.
-            if !self.has_space(self.machine.view().state_bytes()) {
+            if !self.has_space(self.machine.state_bytes()) {
                 return self.remove();
             }
             let Some(db) = &mut self.db else { return };
@@ -302,8 +302,7 @@ impl Thread {
         if std::mem::replace(&mut self.measured_index, self.written_index) == self.written_index {
             return;
         }
-        let limit =
-            self.machine.view().state_bytes() * WRITE_AMPLIFICATION + SLACK_BYTES + self.overhead;
+        let limit = self.machine.state_bytes() * WRITE_AMPLIFICATION + SLACK_BYTES + self.overhead;
         if self.db.as_ref().is_some_and(|db| db.bytes_on_disk() > limit) {
             (self.db, self.retry_at) = (None, Instant::now());
             self.recreate();
@@ -358,7 +357,7 @@ impl Thread {
         if let Err(err) = self.discard() {
             return self.handle_failure(&err);
         }
-        if !self.has_space(self.machine.view().state_bytes().saturating_mul(REBUILD_SPACE_FACTOR)) {
+        if !self.has_space(self.machine.state_bytes().saturating_mul(REBUILD_SPACE_FACTOR)) {
             self.retry_at = Instant::now() + RECREATE_PAUSE;
             return self.up.store(false, Ordering::Relaxed);
         }

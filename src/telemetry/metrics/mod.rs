@@ -77,7 +77,9 @@ pub(crate) struct StateGauges {
     /// The largest jobs, by name.
     pub(crate) jobs: BTreeMap<String, JobStats>,
     /// The jobs that are nearest to a limit, by the limit's and the job's name.
-    pub(crate) job_limits: BTreeMap<(&'static str, String), LimitUse>,
+    pub(crate) job_limits: BTreeMap<(String, String), LimitUse>,
+    /// The same for the limits that all jobs share, with the job that fills each, if there is one.
+    pub(crate) shared_limits: BTreeMap<(String, String), LimitUse>,
     /// Whether the log format can carry limits per job; `None` if none are configured.
     pub(crate) job_limits_enforced: Option<bool>,
     /// Distinct metric family names stored.

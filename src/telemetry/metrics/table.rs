@@ -11,7 +11,7 @@ use super::histogram::Histogram;
 use super::labels::{HealthIssue, Label as _, RejectReason};
 use super::process::{ProcessStats, limit};
 use super::summary::Summary;
-use super::{Inner, JobStats, PUSH_METHODS, PushSummaries, StateGauges, to_f64};
+use super::{Inner, JobStats, LimitUse, PUSH_METHODS, PushSummaries, StateGauges, to_f64};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
 use crate::telemetry::{audit, label_pairs, log, trace};
@@ -129,7 +129,7 @@ static TABLE: &[Family] = &[
     .help("Whether the last attempt to fetch and save the keys of a token issuer failed."),
     gauge("quorumgate_job_bytes", |s| by_job(s, |job| job.bytes))
         .help("Bytes stored per job, for the largest jobs."),
-    gauge("quorumgate_job_limit_usage_ratio", job_limits).help(
+    gauge("quorumgate_job_limit_usage_ratio", |s| ratios(&s.state.job_limits)).help(
         "Share of its limit on series or groups that a job uses, for the jobs nearest to it.",
     ),
     gauge("quorumgate_job_limits_enforced", |s| int(s.state.job_limits_enforced.map(u64::from)))
@@ -142,6 +142,8 @@ static TABLE: &[Family] = &[
         .help("Whether calls of the Kubernetes API keep failing (1) or not (0)."),
     counter("quorumgate_leader_changes_total", |s| int(s.state.leader_changes))
         .help("Leader changes that this replica has observed since it started."),
+    gauge("quorumgate_limit_usage_ratio", |s| ratios(&s.state.shared_limits))
+        .help("Share of each limit for all jobs that is in use, with the job that fills it."),
     histogram("quorumgate_log_append_entries", |m| &m.log_append_entries)
         .help("Number of entries per Raft log append; they share one fsync."),
     gauge("quorumgate_log_bytes", |s| int(s.state.log_bytes))
@@ -339,9 +341,9 @@ fn by_job(source: &Source<'_>, value: fn(&JobStats) -> u64) -> Vec<Series> {
     jobs.map(|(name, job)| series(&[("pushed_job", name)], value(job))).collect()
 }
 
-fn job_limits(source: &Source<'_>) -> Vec<Series> {
-    let all = source.state.job_limits.iter().map(|((limit, job), used)| {
-        (label_pairs(&[("limit", *limit), ("pushed_job", job.as_str())]), used.ratio())
+fn ratios(limits: &BTreeMap<(String, String), LimitUse>) -> Vec<Series> {
+    let all = limits.iter().map(|((limit, job), used)| {
+        (label_pairs(&[("limit", limit.as_str()), ("pushed_job", job.as_str())]), used.ratio())
     });
     all.collect()
 }

@@ -7,7 +7,9 @@ fn state() -> StateGauges {
         applied_index: 7,
         term: 2,
         jobs: [("a".to_owned(), JobStats::default())].into(),
-        job_limits: [(("series", "a".to_owned()), LimitUse { used: 1, max: 2 })].into(),
+        job_limits: [(("series".to_owned(), "a".to_owned()), LimitUse { used: 1, max: 2 })].into(),
+        shared_limits: [(("groups".to_owned(), "a".to_owned()), LimitUse { used: 1, max: 2 })]
+            .into(),
         job_limits_enforced: Some(true),
         snapshot_age: Some(Duration::from_millis(1500)),
         snapshot_last_bytes: Some(99),

@@ -18,6 +18,7 @@ mod read_error;
 mod size;
 mod stop_in_recovery;
 mod sync_error;
+mod volume;
 
 use std::path::Path;
 use std::time::Duration;

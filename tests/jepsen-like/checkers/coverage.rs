@@ -68,7 +68,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         return Finding::Fail(format!("{count} {what}, expected at least {due}"));
     }
     if evidence.runaway.as_ref().is_some_and(|it| it.rejected == 0 || it.updates_while_full == 0) {
-        let text = "the runaway job got no 507 for memory, or no update succeeded afterwards";
+        let text = "the runaway job got no 507 for its limit, or no update succeeded afterwards";
         return Finding::Fail(text.to_owned());
     }
     let missed = missed_failpoints(evidence);

@@ -80,6 +80,8 @@ pub(crate) enum Guarantee {
     Failover,
     /// Beside a runaway job, the first replica and the others stay within these limits.
     Memory { first_mib: u64, others_mib: u64 },
+    /// Beside a runaway job, volumes with this much free space never fill up.
+    Volume { mib: u64 },
     /// The health signals also hold with heartbeats every 2 s, and an election timeout of 10 s.
     SlowTiming,
 }

@@ -96,7 +96,7 @@ fn is_push(op: &Op) -> bool {
 /// A full store rejects a push for a limit, which is neither a success nor a failure.
 fn is_over_limit(op: &Op) -> bool {
     matches!(&op.outcome, Outcome::Rejected(error)
-        if error.status == Some(507) && error.detail.contains("--limits.memory"))
+        if error.status == Some(507) && ["--limits.memory", "the data volume"].iter().any(|it| error.detail.contains(it)))
 }
 
 pub(super) fn check(case: &Case<'_>) -> Finding {

@@ -14,7 +14,7 @@ pub(crate) struct RunawayReport {
     pub(crate) peaks: Vec<MemoryPeak>,
     /// The runaway job's acknowledged pushes.
     pub(crate) accepted: u64,
-    /// Its pushes that got 507 for `--limits.memory`.
+    /// Its pushes that got 507 for the limit that it fills.
     pub(crate) rejected: u64,
     /// The steady job's acknowledged pushes after the first of those.
     pub(crate) updates_while_full: u64,

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::checkers::{MemoryPeak, RunawayReport};
+use crate::checkers::{Guarantee, MemoryPeak, RunawayReport};
 use crate::print_line;
 use crate::support::workers::Workers;
 use crate::support::{eventually, http};
@@ -29,11 +29,22 @@ pub(crate) struct Runaway {
 
 impl Runaway {
     /// Starts both jobs at every replica, if the replicas have memory limits.
-    pub(crate) fn start(world: &mut World) -> Option<Runaway> {
+    pub(crate) fn start(world: &mut World, guarantee: Option<Guarantee>) -> Option<Runaway> {
         if world.memory_limits.is_empty() {
             return None;
         }
-        let jobs = Arc::<Jobs>::default();
+        if let Some(Guarantee::Volume { mib }) = guarantee {
+            let shrunk = world.needs_disks().and_then(|()| {
+                world.replicas.iter_mut().try_for_each(|replica| replica.disk.fill(mib << 20))
+            });
+            shrunk.unwrap_or_else(|why| world.report_violation(format!("no small volumes: {why}")));
+        }
+        let limit = if let Some(Guarantee::Volume { .. }) = guarantee {
+            "the data volume"
+        } else {
+            "--limits.memory"
+        };
+        let jobs = Arc::new(Jobs { limit, ..Jobs::default() });
         if eventually(LIMIT, || jobs.update(world.network.web(0)).then_some(())).is_none() {
             world.report_violation("the steady job cannot create its group".to_owned());
         }
@@ -57,7 +68,7 @@ impl Runaway {
         Some(Runaway { jobs, clients, samplers })
     }
 
-    /// Waits until the memory is full, then stops both jobs and deletes the runaway job's groups.
+    /// Waits until the store is full, then stops both jobs and deletes the runaway job's groups.
     pub(crate) fn finish(mut self, world: &mut World) -> RunawayReport {
         let report = || self.jobs.report.lock().unwrap().clone();
         // The checker `coverage` reports a timeout.
@@ -81,6 +92,8 @@ impl Runaway {
 
 #[derive(Default)]
 struct Jobs {
+    /// What the 507 of the runaway job must name.
+    limit: &'static str,
     runs: AtomicU64,
     report: Mutex<RunawayReport>,
 }
@@ -94,7 +107,7 @@ impl Jobs {
         }
         let path = format!("/metrics/job/runaway/run/{run}");
         let Some(response) = send(web, "PUT", &path, &body) else { return };
-        if response.status == 507 && response.text().contains("--limits.memory") {
+        if response.status == 507 && response.text().contains(self.limit) {
             self.report.lock().unwrap().rejected += 1;
         } else if self.succeeded(&path, &response) {
             self.report.lock().unwrap().accepted += 1;

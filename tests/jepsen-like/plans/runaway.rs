@@ -1,4 +1,4 @@
-//! Plans whose faults hit replicas with a memory limit, while a runaway job fills it.
+//! Plans whose faults hit replicas while a runaway job fills their memory or their volumes.
 
 use super::{DEFAULTS, Plan, select};
 use crate::checkers::Guarantee;
@@ -16,6 +16,14 @@ pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "runaway-failover",
         description: "a job fills 128 MiB; kill -9 of the leader",
+        fault: |r, _| Fault::Kill { target: select(r, Role::Leader) },
+        changes_leader: true,
+        ..RUNAWAY
+    },
+    Plan {
+        name: "runaway-volume",
+        description: "a job fills volumes of 160 MiB; kill -9 of the leader",
+        guarantee: Some(Guarantee::Volume { mib: 160 }),
         fault: |r, _| Fault::Kill { target: select(r, Role::Leader) },
         changes_leader: true,
         ..RUNAWAY

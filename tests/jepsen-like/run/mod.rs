@@ -184,7 +184,7 @@ impl Trial<'_> {
         std::thread::sleep(FAULT_FREE);
         let before = usage(self.world);
         let start = self.world.now().saturating_sub(FAULT_FREE);
-        let runaway = Runaway::start(self.world);
+        let runaway = Runaway::start(self.world, self.schedule.guarantee());
         let mut injected = NemesisRunner::new(self.schedule, start).run(self.world);
 
         self.world.heal();

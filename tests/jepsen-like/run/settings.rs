@@ -32,8 +32,10 @@ pub(super) fn timeouts(schedule: &Schedule, kind: Kind) -> Timeouts {
 
 /// Each replica's memory limit in bytes, if the run has a runaway job.
 pub(super) fn memory_limits(schedule: &Schedule) -> Vec<u64> {
-    let Some(Guarantee::Memory { first_mib, others_mib }) = schedule.guarantee() else {
-        return Vec::new();
+    let (first_mib, others_mib) = match schedule.guarantee() {
+        Some(Guarantee::Memory { first_mib, others_mib }) => (first_mib, others_mib),
+        Some(Guarantee::Volume { .. }) => (512, 512),
+        _ => return Vec::new(),
     };
     let limit = |number| if number == 0 { first_mib << 20 } else { others_mib << 20 };
     (0..schedule.replicas).map(limit).collect()
