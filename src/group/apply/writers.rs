@@ -9,7 +9,7 @@ use crate::group::model::{
     BatchFormat, Forgotten, GroupFamily, GroupHasher, GroupingKey, Note, Outcome, Rule, Writer,
     Writers, clamp_future, millis,
 };
-use crate::group::state::{Activity, GroupStore, WriterQueue};
+use crate::group::state::{Activity, GroupStore};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -151,13 +151,10 @@ impl GroupStore {
             && limits.baselines > 0
         {
             let most = series.len() + EXTRA_EVICTIONS;
-            let next = if format >= BatchFormat::V6 {
-                WriterQueue::next_to_evict
-            } else {
-                WriterQueue::first
-            };
             self.forget_writers_while(most, |store| {
-                next(&store.writer_queue).filter(|_| store.totals.baselines > limits.baselines)
+                let queue =
+                    (store.totals.baselines > limits.baselines).then_some(&store.writer_queue)?;
+                if format >= BatchFormat::V6 { queue.next_to_evict(format) } else { queue.first() }
             });
         }
     }
@@ -170,9 +167,9 @@ impl GroupStore {
             queue.activity(it) == Activity::IdleForADay
                 || self.groups.get(&it.key).is_some_and(|group| group.writer_count() > 1)
         };
-        let others = queue.of_largest_job().take(GROUPS_SEARCHED);
+        let others = queue.of_filler(self.totals.format).take(GROUPS_SEARCHED);
         queue
-            .next_to_evict()
+            .next_to_evict(self.totals.format)
             .into_iter()
             .chain(others)
             .find(|it| it.pushed_at <= until && can_go(it))

@@ -11,7 +11,7 @@ use prost::encoding::{WireType, encode_key};
 use super::group_items::item_key;
 use super::groups::GroupMemory;
 use crate::exposition::wire::{Fields, put_delimited};
-use crate::group::model::{Baseline, Group, GroupingKey, Writer, WriterId};
+use crate::group::model::{Baseline, BatchFormat, Group, GroupingKey, Writer, WriterId};
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
@@ -22,19 +22,68 @@ const VALUES: u32 = 5;
 /// The number of baselines of a group or a job, and the writer that it forgets first.
 type Rank = (Reverse<u64>, Idle);
 
-/// The groups of one job that have writers.
+/// The groups with writers of one job, or of one crowd of jobs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Job {
+struct Holder {
     baselines: u64,
     largest: BTreeSet<Rank>,
     /// The longest idle writer of each group.
     idle: BTreeSet<Idle>,
 }
 
-impl Job {
+impl Holder {
     fn rank(&self) -> Option<Rank> {
         Some((Reverse(self.baselines), self.largest.first()?.1.clone()))
     }
+}
+
+/// Holders by their names, and by their ranks.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Ranking {
+    by_name: BTreeMap<Box<str>, Holder>,
+    ranks: BTreeSet<Rank>,
+}
+
+impl Ranking {
+    /// Adds a group to the holder `name`, or removes it.
+    fn set(&mut self, name: &str, group @ (Reverse(count), first): &Rank, is_ranked: bool) {
+        let (name, mut holder) =
+            self.by_name.remove_entry(name).unwrap_or_else(|| (name.into(), Holder::default()));
+        if let Some(before) = holder.rank() {
+            self.ranks.remove(&before);
+        }
+        if is_ranked {
+            holder.baselines += count;
+            holder.idle.insert(first.clone());
+            holder.largest.insert(group.clone());
+        } else {
+            holder.baselines -= count;
+            holder.idle.remove(first);
+            holder.largest.remove(group);
+        }
+        if let Some(after) = holder.rank() {
+            self.ranks.insert(after);
+            self.by_name.insert(name, holder);
+        }
+    }
+
+    /// The name of a job of the largest holder.
+    fn first_job(&self) -> Option<&str> {
+        Some(self.ranks.first()?.1.0.key.job())
+    }
+}
+
+/// What precedes the run id that a job's name may have: its first word with two digits, or else its last
+/// word. Jobs that have this in common are a crowd. Changing it requires a new log format.
+fn stem(job: &str) -> Option<&str> {
+    let (mut at, mut last) = (0, None);
+    for word in job.split_inclusive(|it: char| !it.is_ascii_alphanumeric()) {
+        if word.bytes().filter(u8::is_ascii_digit).count() >= 2 {
+            return job.get(..at);
+        }
+        (last, at) = (job.get(..at), at + word.len());
+    }
+    last.filter(|it| !it.is_empty())
 }
 
 /// How likely a writer has exited, judged by the last push of any writer.
@@ -51,10 +100,10 @@ pub(crate) struct WriterQueue {
     by_group: BTreeSet<Idle<true>>,
     /// The first and the last writer of each group.
     ends: BTreeSet<Idle>,
-    jobs: BTreeMap<Box<str>, Job>,
+    jobs: Ranking,
+    /// By [`stem`].
+    crowds: Ranking,
     baselines: u64,
-    /// The ranks of the jobs.
-    largest: BTreeSet<Rank>,
     /// By [`Writer::work`].
     large: BTreeSet<(u64, Idle)>,
 }
@@ -80,29 +129,17 @@ impl WriterQueue {
         let Some([first, last]) = self.ends_of(group) else { return };
         let count = group.baseline_count();
         let rank = (Reverse(count), first.clone());
-        let name = group.key.job();
-        let (name, mut job) =
-            self.jobs.remove_entry(name).unwrap_or_else(|| (name.into(), Job::default()));
-        if let Some(before) = job.rank() {
-            self.largest.remove(&before);
+        self.jobs.set(group.key.job(), &rank, is_ranked);
+        if let Some(stem) = stem(group.key.job()) {
+            self.crowds.set(stem, &rank, is_ranked);
         }
-        self.baselines -= job.baselines;
         if is_ranked {
-            job.baselines += count;
-            job.idle.insert(first.clone());
-            job.largest.insert(rank);
+            self.baselines += count;
             self.ends.extend([first, last]);
         } else {
-            job.baselines -= count;
-            job.idle.remove(&first);
-            job.largest.remove(&rank);
+            self.baselines -= count;
             self.ends.remove(&first);
             self.ends.remove(&last);
-        }
-        self.baselines += job.baselines;
-        if let Some(after) = job.rank() {
-            self.largest.insert(after);
-            self.jobs.insert(name, job);
         }
     }
 
@@ -120,23 +157,38 @@ impl WriterQueue {
         Some([first, writers.next_back().unwrap_or(first)].map(|it| Idle(Arc::clone(&it.0))))
     }
 
-    fn largest_job(&self) -> Option<&Job> {
-        self.jobs.get(self.largest.first()?.1.0.key.job())
+    fn largest_job(&self) -> Option<&Holder> {
+        self.jobs.by_name.get(self.jobs.first_job()?)
     }
 
-    /// The longest idle writer of each group of the job with the most baselines, the largest group first.
-    pub(crate) fn of_largest_job(&self) -> impl Iterator<Item = &Arc<Writer>> {
-        self.largest_job().into_iter().flat_map(|job| &job.largest).map(|(_, it)| &it.0)
+    /// From format 7 on: the largest crowd, if it is larger than the largest job, and that job has at most a
+    /// quarter of all baselines. If that job has pushed last, it may be the cause, and a sixteenth is enough.
+    fn filling_crowd(&self, format: BatchFormat) -> Option<&Holder> {
+        let crowd = self.crowds.by_name.get(stem(self.crowds.first_job()?)?)?;
+        let job = self.largest_job()?.baselines;
+        let parts = if self.jobs.first_job()? == self.last()?.key.job() { 16 } else { 4 };
+        (format >= BatchFormat::V7 && crowd.baselines > job && job <= self.baselines / parts)
+            .then_some(crowd)
     }
 
-    /// The writer to forget next: the first [of the largest job](Self::of_largest_job). So that exited
-    /// writers cannot displace a live group, the longest idle one of that job takes precedence if it is less
-    /// [active](Activity). So does the longest idle of all, unless that job has over a quarter of all baselines.
-    pub(crate) fn next_to_evict(&self) -> Option<&Arc<Writer>> {
+    /// The longest idle writer of each group of the job or crowd with the most baselines, the largest group
+    /// first.
+    pub(crate) fn of_filler(&self, format: BatchFormat) -> impl Iterator<Item = &Arc<Writer>> {
+        let filler = self.filling_crowd(format).or_else(|| self.largest_job());
+        filler.into_iter().flat_map(|it| &it.largest).map(|(_, it)| &it.0)
+    }
+
+    /// The writer to forget next: the longest idle one of a [crowd](Self::filling_crowd), or else that of the
+    /// largest group of the largest job. So that exited writers cannot displace a live group, the longest
+    /// idle one of that job takes precedence if it is less [active](Activity). So does the longest idle of
+    /// all, unless that job has over a quarter of all baselines.
+    pub(crate) fn next_to_evict(&self, format: BatchFormat) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
-        let of_job = job.idle.first().map(|it| &it.0);
-        let of_all = self.first().filter(|_| job.baselines <= self.baselines / 4);
-        self.of_largest_job().take(1).chain(of_job).chain(of_all).min_by_key(|it| self.activity(it))
+        let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
+        let of_job = [job.largest.first().map(|it| &it.1), job.idle.first()];
+        let of_all = self.ends.first().filter(|_| job.baselines <= self.baselines / 4);
+        let candidates = [of_crowd].into_iter().chain(of_job).chain([of_all]).flatten();
+        candidates.map(|it| &it.0).min_by_key(|it| self.activity(it))
     }
 
     pub(crate) fn activity(&self, writer: &Writer) -> Activity {

@@ -144,6 +144,36 @@ fn many_small_groups_cost_only_their_own_job_its_baselines() {
 }
 
 #[test]
+fn a_crowd_of_job_names_loses_its_own_baselines_from_format_7_on() {
+    let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
+    let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);
+    let names: [fn(u8) -> String; 5] = [
+        |n| format!("ci-{n}"),
+        |n| format!("build17{n}"),
+        |n| format!("k8s-ci-{:08x}-{n:04x}-run", u32::from(n) * 7919),
+        |n| format!("ci_{}", "x".repeat(1 + usize::from(n))),
+        |n| format!("é{n}"),
+    ];
+    for (name, format) in names.iter().flat_map(|it| [(it, BatchFormat::V6), (it, BatchFormat::V7)])
+    {
+        let mut fixture = Fixture { format, ..Fixture::new() };
+        fixture.step(push("k8s-billing", 8, 1));
+        (0..40).for_each(|n| drop(fixture.apply(push(&name(n), 2, 1))));
+        let is_forgotten = fixture.step(push("k8s-billing", 8, 2)).contains("Uncounted");
+        assert_eq!(is_forgotten, format == BatchFormat::V6, "{}", name(1));
+    }
+}
+
+#[test]
+fn a_growing_job_does_not_displace_a_fleet_of_similar_names() {
+    let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
+    let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
+    let mut fixture = Fixture::with((0..36).map(|n| push(&format!("shard-{n}"), 0, 1)));
+    (1..40).for_each(|writer| drop(fixture.apply(push("busy", writer, 1))));
+    assert!(!fixture.step(push("shard-0", 0, 2)).contains("Uncounted"));
+}
+
+#[test]
 fn exited_writers_do_not_displace_a_live_group() {
     let limits = WriterLimits { baselines: 16, ..WriterLimits::default() };
     let push = |path: &str, writer, value| sum_within(path, writer, &counters(0..2, value), limits);
