@@ -28,15 +28,19 @@ fn body([metrics, series, bytes]: [usize; 3], first: [usize; 2], value: u64) -> 
     (first[0]..first[0] + metrics).map(metric).collect()
 }
 
-/// Every large shape once pushed and once summed by two writers, beside many small groups.
-pub(crate) fn store() -> GroupStore {
-    let large = GROUPS.into_iter().flat_map(|(path, size)| {
+/// Pushes every large shape once, and sums it by two writers.
+pub(crate) fn large_groups() -> impl Iterator<Item = Change> {
+    GROUPS.into_iter().flat_map(|(path, size)| {
         let (body, summed) = (body(size, [0, 0], 1), format!("summed-{path}"));
         [put(path, &body).scheduled(ttl(9)), sum(&summed, 1, &body), sum(&summed, 2, &body)]
-    });
+    })
+}
+
+/// The large groups beside many small ones.
+pub(crate) fn store() -> GroupStore {
     let small = (0..8000).map(|n| put(&format!("small/i={n}"), &body([5, 1, 1], [n % 50, 0], 1)));
     // Fewer than ten groups are checked after each change, which is slow.
-    let mut store = Fixture::with(small.chain(large)).store;
+    let mut store = Fixture::with(small.chain(large_groups())).store;
     drop(store.take_dirty());
     store
 }

@@ -6,11 +6,15 @@ use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::vote::RaftLeaderId as _;
 use openraft::{EntryPayload, RaftLogReader as _};
+use proptest::prelude::ProptestConfig;
 use tempfile::TempDir;
 
 use super::{id, push, storage_in};
 use crate::group::change::{Batch, Mutation};
+use crate::group::tests::large;
 use crate::group::{GroupStore, StateLimits};
+use crate::instrument::peak_memory::measure;
+use crate::raft::log::store::read_bytes_max;
 use crate::raft::state::pieces::write_all;
 use crate::raft::types::{Entry, TypeConfig};
 use crate::raft::{Command, LastApplied, LeaderId, LogId, LogStore, StateStore, Vote};
@@ -82,6 +86,42 @@ async fn large_batches_wait_in_the_log_until_they_are_applied() {
         assert!(log.with_batch(waiting).await.unwrap() == complete);
     }
     log.with_batch(entry((4, 0))).await.unwrap_err();
+}
+
+proptest::proptest! {
+    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(3) })]
+
+    /// On one thread, whose allocations are counted.
+    #[test]
+    #[ignore = "slow"]
+    fn the_replay_at_a_start_allocates_no_more_than_the_entries_did(
+        recipes in proptest::collection::vec(large::changes(), 12),
+    ) {
+        // Repeated pushes grow the log, but not the state.
+        let repeats = large::large_groups().skip(6).take(1).flat_map(|it| vec![it; 20]);
+        let changes = large::large_groups().chain(repeats).chain(recipes.iter().map(large::Recipe::build));
+        let entry = |(index, change)| {
+            let mutations = vec![Mutation::new(id(index), change)];
+            let batch = Batch::new(UnixNanos(1), StateLimits::default(), mutations);
+            let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), index);
+            Entry { log_id, payload: EntryPayload::Normal(Command::from(batch.encode())) }
+        };
+        let entries: Vec<_> = (0..).zip(changes).map(entry).collect();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let [(_dir, _, live), (_other_dir, mut log, mut started)] =
+            [(); 2].map(|()| runtime.block_on(Stores.build()).unwrap());
+        live.writer.stop();
+        started.writer.stop();
+        let apply = || entries.iter().for_each(|entry| drop(live.machine.apply(entry).unwrap()));
+        let applied = measure(apply).1.peak;
+
+        runtime.block_on(log.blocking_append(entries.clone())).unwrap();
+        runtime.block_on(log.save_committed(entries.last().map(|it| it.log_id))).unwrap();
+        let mut start = openraft::StorageHelper::new(&mut log, &mut started);
+        let replayed = measure(|| runtime.block_on(start.get_initial_state()).unwrap()).1.peak;
+        assert_eq!(started.machine.view().digest(), live.machine.view().digest());
+        assert!(replayed <= applied + 2 * read_bytes_max(), "{replayed} > {applied}");
+    }
 }
 
 /// openraft applies the log up to the commit hint, so the hint is valid only if that entry exists.
