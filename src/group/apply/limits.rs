@@ -25,6 +25,9 @@ impl GroupStore {
             let count = delta.exceeding(used, max - margin)?;
             let held = self.jobs.get(growth.job).map(|job| job.of(limit));
             let claim = Claim { held, growth: count - used, is_update: growth.is_update() };
+            // Other files can shrink a volume below what is stored. Small jobs that exist keep a margin then.
+            let has_shrunk = limit == Shared::Volume && used > max && held.is_some();
+            let used = if has_shrunk { max - margin / 6 } else { used };
             (!claim.fits(used, max, margin)).then(|| describe(limit, unit, count, max))
         };
         self.exceeded_job_limit(growth).or_else(|| limits.list().find_map(exceeded))

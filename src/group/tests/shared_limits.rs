@@ -106,6 +106,17 @@ proptest! {
 }
 
 #[test]
+fn only_small_jobs_that_exist_grow_on_a_volume_that_has_shrunk() {
+    let mut fixture = Fixture::with([put("small", "a 1\n"), put("large", &numbered(0..20_000))]);
+    let volume = fixture.store.totals.state_bytes / 2;
+    let limits = StateLimits { volume, ..only(Shared::Volume) };
+    for (job, is_applied) in [("small", true), ("large", false), ("new", false)] {
+        let outcome = fixture.apply_within(post(job, "more 1\n"), limits);
+        assert_eq!(outcome == Outcome::Applied, is_applied, "{job}: {outcome:?}");
+    }
+}
+
+#[test]
 fn the_filler_is_one_job_or_a_crowd_with_a_common_prefix() {
     let crowd = |name: fn(usize) -> String| (0..30).map(|n| (name(n), 1)).collect::<Vec<_>>();
     for (jobs, name, count, percent) in [
