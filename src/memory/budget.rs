@@ -27,7 +27,7 @@ pub(super) static HAS_CACHED: AtomicBool = AtomicBool::new(false);
 pub(super) static AWAITS_READERS: AtomicU64 = AtomicU64::new(0);
 pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
 /// The last measurement, plus all that [`is_plentiful`] has been asked for since.
-static ASSUMED: AtomicU64 = AtomicU64::new(0);
+pub(super) static ASSUMED: AtomicU64 = AtomicU64::new(0);
 /// The number of [`EagerRelease`] guards.
 static EAGER_GUARDS: AtomicU64 = AtomicU64::new(0);
 const USES: usize = Use::Writing as usize + 1;

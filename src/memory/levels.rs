@@ -37,13 +37,18 @@ impl Limit {
         self.0 - self.reserve() / 2
     }
 
+    /// Above this, the pushes of large jobs wait for readers to finish.
+    pub(crate) fn for_large_jobs(self) -> u64 {
+        self.0 - self.reserve() / 8 * 3
+    }
+
     /// Above this, even committed entries wait for a while.
     pub(crate) fn for_entries(self) -> u64 {
         self.0 - self.reserve() / 4
     }
 
-    /// An entry that would exceed this in one step waits until readers are disconnected.
-    pub(crate) fn for_large_entries(self) -> u64 {
+    /// An entry that would exceed this waits for readers to finish.
+    pub(crate) fn for_readers(self) -> u64 {
         self.0 - self.reserve() / 6
     }
 

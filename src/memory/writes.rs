@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::budget::{
-    AWAITS_READERS, Lease, RELIEF_TIME, Use, is_waiting, limit, resident, wait_until,
+    ASSUMED, AWAITS_READERS, Lease, RELIEF_TIME, Use, is_waiting, limit, resident, wait_until,
 };
 use super::levels::Limit;
 
@@ -16,7 +16,7 @@ fn writes_fit(level: fn(Limit) -> u64) -> bool {
     resident() + Use::Writing.leased() <= level(limit())
 }
 
-/// Whether a write waits so near the limit that even fast readers must release their copies of the state.
+/// Whether a write waits because the memory is near its limit.
 pub(crate) fn is_running_out() -> bool {
     is_waiting(Use::Writing) && !writes_fit(Limit::for_entries)
 }
@@ -48,13 +48,19 @@ pub(crate) fn make_room(bytes: u64) -> Lease {
     lease
 }
 
-/// Waits until there is room for leased `bytes`, or no reader keeps a copy of the state. Slowing down
-/// does not help with work that takes much memory in one step. New reads wait meanwhile.
-pub(crate) fn wait_for_readers(bytes: u64, has_readers: impl Fn() -> bool) {
-    /// Clients are disconnected within 3 s, but a large snapshot must be finished.
+/// Whether readers keep so much of older states that large jobs should copy no more of them.
+pub(crate) fn is_held(has_readers: impl Fn() -> bool) -> bool {
+    let level = limit().for_large_jobs();
+    ASSUMED.load(Relaxed) > level && (level..limit().0).contains(&resident()) && has_readers()
+}
+
+/// Waits until there is room for what is leased, or no reader keeps a copy of the state. New reads wait
+/// meanwhile.
+pub(crate) fn wait_for_readers(has_readers: impl Fn() -> bool) {
+    /// Responses fail sooner, but a large snapshot must be finished.
     const TIMEOUT: Duration = Duration::from_secs(30);
-    let is_done = || writes_fit(Limit::for_large_entries) || !has_readers();
-    if bytes > limit().reserve() / 32 && !is_done() && resident() < limit().0 {
+    let is_done = || writes_fit(Limit::for_readers) || !has_readers();
+    if !is_done() && resident() < limit().0 {
         AWAITS_READERS.fetch_add(1, Relaxed);
         wait_until(Use::Writing, Instant::now() + TIMEOUT, is_done);
         AWAITS_READERS.fetch_sub(1, Relaxed);
@@ -80,14 +86,14 @@ mod tests {
     }
 
     #[test]
-    fn no_read_starts_while_a_large_entry_waits_for_readers() {
+    fn no_read_starts_while_an_entry_waits_for_readers() {
         if ran_in_own_process() {
             return;
         }
         let _entry = Lease::new(Use::Writing, usize::try_from(limit().0).unwrap());
         let can_read = || Lease::new(Use::Reading, 0).try_grow(1).is_ok();
         let was_rejected = std::cell::Cell::new(false);
-        wait_for_readers(limit().0, || {
+        wait_for_readers(|| {
             was_rejected.set(!can_read());
             !was_rejected.get()
         });

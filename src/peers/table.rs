@@ -139,12 +139,9 @@ impl PeerTable {
         })
     }
 
-    pub(crate) fn has_full_disk(&self) -> bool {
-        self.members
-            .lock()
-            .values()
-            .filter_map(MemberHealth::recent)
-            .any(|it| Fault::from_report(it) == Some(Fault::Space))
+    /// Whether the recent response of any member meets this condition.
+    pub(crate) fn any_reports(&self, condition: fn(&v1::IdentifyResponse) -> bool) -> bool {
+        self.members.lock().values().filter_map(MemberHealth::recent).any(condition)
     }
 
     /// Whether a member has responded to a probe that was sent at `since` or later.

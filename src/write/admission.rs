@@ -36,6 +36,7 @@ const SHARE_BYTES_MIN: u64 = 64 << 10;
 const FULL: &str = "no memory left (--limits.memory)";
 const INVALID: &str = "invalid; the log has the reason";
 const COMPACTING: &str = "the log is being compacted to free disk space";
+const READING: &str = "scrapes or backups are using the memory (--limits.memory)";
 const IN_USE: &str = "other requests are using the memory (--limits.memory)";
 /// How long a store that is not nearly full may lack memory before it counts as full.
 const BUSY_MAX: Duration = Duration::from_secs(10);
@@ -112,6 +113,26 @@ pub(super) fn judge_space(
         }
     };
     waiting.iter().map(judge).unzip()
+}
+
+/// A scrape keeps the old values of every group that is pushed meanwhile. If a member has no more memory for
+/// them, large jobs wait until it has finished, so that neither the scrape nor a small job has to.
+pub(super) fn delay_large_jobs(
+    capacities @ Capacities { raft, table, .. }: &Capacities,
+    waiting: &[PendingChange],
+    verdicts: &mut [Verdict],
+) {
+    if !raft.machine.is_held_by_readers() && !table.any_reports(|it| it.held_by_readers) {
+        return;
+    }
+    let (view, small) = (raft.machine.view(), step(&capacities.smallest()));
+    for (PendingChange { mutation: Mutation { change, .. }, .. }, verdict) in zip(waiting, verdicts)
+    {
+        let job = change.families().and(change.key()).and_then(|key| view.job(key.job()));
+        if job.is_some_and(|it| it.bytes > small) {
+            *verdict = Verdict::busy(READING);
+        }
+    }
 }
 
 /// Counts admitted growth until it is dropped, by when the state must include it.
@@ -272,9 +293,7 @@ fn judge(
         && !estimated.is_low()
         && since.get_or_insert_with(Instant::now).elapsed() < BUSY_MAX
     {
-        return Verdict::Withheld(MutationResult::Decided(Err(Unavailable::Busy(
-            IN_USE.to_owned(),
-        ))));
+        return Verdict::busy(IN_USE);
     }
     let is_import = change.as_import().is_some();
     let is_push = !matches!(change, Change::Push(it) if !it.kind.records_failure());

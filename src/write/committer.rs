@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
-use super::admission::{Admission, first_entry, judge_space};
+use super::admission::{Admission, delay_large_jobs, first_entry, judge_space};
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::capacity::Capacities;
 use super::format::FormatSelector;
@@ -24,6 +24,7 @@ use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::CLOCK_BEHIND_MAX;
 use crate::pb::v1;
 use crate::peers::{CallError, Lane, PeerTable};
+use crate::quorum::Fault;
 use crate::raft::{
     AppendError, Command, Leader, LeaderPeer, Observer, Raft, Reply, Unavailable, convert,
     make_room, wait_for_capacity,
@@ -213,8 +214,11 @@ impl Committer {
         let Some(header) = self.batch_header(format, waiting) else {
             return self.retry_after_probe(waiting.len());
         };
-        let quorum = self.table.has_full_disk().then(|| self.observer.quorum(&self.raft.status()));
+        let has_full_disk =
+            self.table.any_reports(|it| Fault::from_report(it) == Some(Fault::Space));
+        let quorum = has_full_disk.then(|| self.observer.quorum(&self.raft.status()));
         let (mut verdicts, _space) = judge_space(&self.capacities, quorum, waiting);
+        delay_large_jobs(&self.capacities, waiting, &mut verdicts);
         let judged = self.admission.judge(&self.capacities, header, waiting, &mut verdicts);
         let Ok(memory) = timeout_at(deadline, judged).await else {
             return Attempt::retry(waiting.len(), false, NO_MEMORY);

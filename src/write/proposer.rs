@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::{Semaphore, mpsc, oneshot};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::attempt::Applied;
 use super::batch::{Batch, Run, split_into_runs};
@@ -29,6 +29,8 @@ use crate::telemetry::trace::{Context, Span};
 
 /// How long after its deadline a change gets a result at the latest.
 const GRACE: Duration = Duration::from_millis(250);
+/// How long a change waits before it asks a busy leader again.
+const BUSY_PAUSE: Duration = Duration::from_millis(250);
 
 /// How long after the start of a batch the next one stops waiting for it, per batch in flight.
 const BATCH_SPACING: Duration = Duration::from_millis(10);
@@ -66,9 +68,16 @@ impl Proposer {
         Proposer { queue, selector_permit: Arc::new(Semaphore::new(1)), outcomes: Arc::default() }
     }
 
-    /// Commits the mutation of the current request and returns its outcome.
+    /// Commits the mutation of the current request and returns its outcome. It waits out a busy moment.
     pub(crate) async fn propose(&self, mutation: Mutation, deadline: Instant) -> Decision {
-        let result = only(self.propose_run(vec![mutation], deadline).await);
+        let result = loop {
+            match only(self.propose_run(vec![mutation.clone()], deadline).await) {
+                Err(Unavailable::Busy(_)) if Instant::now() + 4 * BUSY_PAUSE < deadline => {
+                    sleep(BUSY_PAUSE).await;
+                }
+                result => break result,
+            }
+        };
         if result.as_ref().is_ok_and(|applied| applied.repeat) {
             audit::update_current(|line| line.repeat = true);
         }
@@ -295,9 +304,8 @@ mod tests {
 
     #[test]
     fn a_batching_delay_would_be_detected() {
-        let noticed = without_timers().block_on(async {
-            tokio::spawn(async { tokio::time::sleep(Duration::from_nanos(1)).await }).await
-        });
+        let noticed = without_timers()
+            .block_on(async { tokio::spawn(async { sleep(Duration::from_nanos(1)).await }).await });
         assert!(noticed.unwrap_err().is_panic());
     }
 
@@ -343,9 +351,9 @@ mod tests {
             proposed.try_send(batch.len()).unwrap();
             let again = again.clone();
             async move {
-                tokio::time::sleep(Duration::from_millis(3)).await;
+                sleep(Duration::from_millis(3)).await;
                 tokio::spawn(async move {
-                    tokio::time::sleep(Duration::from_millis(1)).await;
+                    sleep(Duration::from_millis(1)).await;
                     for change in batch {
                         again.try_send(vec![change]).ok().unwrap();
                     }
@@ -434,7 +442,7 @@ mod tests {
             );
         }
         submit(20).await;
-        tokio::time::sleep(1000 * BATCH_SPACING).await;
+        sleep(1000 * BATCH_SPACING).await;
         assert!(proposals.try_recv().is_err(), "the in-flight limit was exceeded");
         gate.add_permits(1);
         assert_eq!(proposals.recv().await, Some(20));

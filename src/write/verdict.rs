@@ -4,6 +4,7 @@ use super::attempt::{Applied, MutationResult};
 use super::pending::PendingChange;
 use crate::group::Outcome;
 use crate::group::change::Mutation;
+use crate::raft::Unavailable;
 
 pub(super) enum Verdict {
     Append,
@@ -17,6 +18,11 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
+    /// The replica that has the request tries again for a while.
+    pub(super) fn busy(why: &str) -> Verdict {
+        Verdict::Withheld(MutationResult::Decided(Err(Unavailable::Busy(why.to_owned()))))
+    }
+
     /// What the log entry has for the change.
     pub(super) fn logged<'a>(&'a self, change: &'a PendingChange) -> Option<&'a Mutation> {
         match self {

@@ -332,7 +332,7 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
             let kind = if shared { PushKind::Run { delay, age_ms } } else { PushKind::Plain };
             Push { schedule, kind, ..Push::new(key, mode, families) }.into()
         }
-        Encoded::Addition(addition) => Change::Addition(Box::new(decode_addition(addition)?)),
+        Encoded::Addition(addition) => Change::Addition(decode_addition(addition)?.into()),
         Encoded::FailedPush(push) => {
             Change::FailedPush { key: decode_key(push.key)?, reason: push.reason, schedule: None }
         }

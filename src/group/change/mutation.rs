@@ -17,7 +17,7 @@ use crate::time::clock::UnixNanos;
 pub(crate) enum Change {
     Push(Box<Push>),
     /// Combines pushed series with the stored ones.
-    Addition(Box<Addition>),
+    Addition(Arc<Addition>),
     /// Records a push that the receiving replica rejected, which marks its group as failed.
     FailedPush {
         key: GroupingKey,
@@ -93,7 +93,7 @@ impl Change {
     pub(crate) fn set_schedule(&mut self, settings: Schedule) {
         match self {
             Change::Push(push) => push.schedule = settings,
-            Change::Addition(addition) => addition.schedule = settings,
+            Change::Addition(addition) => Arc::make_mut(addition).schedule = settings,
             Change::FailedPush { schedule, .. } => {
                 *schedule = settings.if_set().copied().map(Box::new);
             }
@@ -113,7 +113,7 @@ impl Change {
     pub(crate) fn set_mixed_types(&mut self, patterns: MixedTypes) {
         match self {
             Change::Push(push) => push.mixed_types = patterns,
-            Change::Addition(addition) => addition.mixed_types = patterns,
+            Change::Addition(addition) => Arc::make_mut(addition).mixed_types = patterns,
             _ => {}
         }
     }

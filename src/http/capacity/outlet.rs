@@ -25,8 +25,8 @@ const JSON_BYTES_BUFFERED: usize = 8 << 20;
 /// The size of a streamed frame, and how many are produced ahead. hyper queues 16 more.
 const FRAME_BYTES: usize = 16 << 10;
 const FRAMES_AHEAD: usize = 8;
-/// How long rendering may keep its state while memory is running out. Writes wait only a little longer.
-const OVERTIME_MAX: Duration = Duration::from_secs(3);
+/// How long a response may make the log wait for memory: twice the default scrape timeout of Prometheus.
+const OVERTIME_MAX: Duration = Duration::from_secs(20);
 
 /// Each stream occupies a blocking thread. Raft needs some of the 512 too.
 static STREAMS: Semaphore = Semaphore::const_new(128);

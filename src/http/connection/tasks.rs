@@ -67,12 +67,11 @@ impl Tasks {
         loop {
             memory::next_shortage().await;
             self.join_finished();
-            let is_urgent = memory::is_running_out();
             for Client { task, peer, activity, delay } in self.clients.values_mut() {
                 let holds_up = held_up_by(activity).iter().copied().any(memory::is_waiting);
-                if holds_up && delay.is_too_long(activity, is_urgent) {
+                if holds_up && delay.is_too_long(activity) {
                     task.abort();
-                    warn_about_client!(*peer, "", "closed a slow connection: memory is short", source = %peer, urgent = is_urgent);
+                    warn_about_client!(*peer, "", "closed a slow connection: memory is short", source = %peer);
                 }
             }
         }
@@ -97,16 +96,15 @@ struct Delay {
 }
 
 impl Delay {
-    /// Counts a shortage. If memory is about to run out, no client is fast enough.
-    fn is_too_long(&mut self, activity: &Activity, is_urgent: bool) -> bool {
+    /// Counts a shortage.
+    fn is_too_long(&mut self, activity: &Activity) -> bool {
         let request = activity.requests_started.load(Relaxed);
         if request != self.request {
             *self = Delay { request, bytes: 0 };
         }
         let weight = if activity.is_compressed.load(Relaxed) { COMPRESSION_RATIO } else { 1 };
         let transferred = weight * activity.transferred.swap(0, Relaxed);
-        self.bytes =
-            self.bytes.saturating_sub(if is_urgent { 0 } else { transferred }) + BYTES_PER_SHORTAGE;
+        self.bytes = self.bytes.saturating_sub(transferred) + BYTES_PER_SHORTAGE;
         self.bytes / BYTES_PER_SHORTAGE
             >= if request == 0 { SHORTAGES_UNUSED } else { SHORTAGES_PER_REQUEST }
     }
@@ -117,21 +115,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fast_client_stays_connected_unless_memory_is_running_out() {
-        for (mib_per_second, gzip, is_urgent, expected) in [
-            (0, true, false, Some(25)),
-            (1, false, false, Some(37)),
-            (1, true, false, None),
-            (3, false, false, None),
-            (3, true, true, Some(25)),
-        ] {
+    fn a_fast_client_stays_connected() {
+        for (mib_per_second, gzip, expected) in
+            [(0, true, Some(25)), (1, false, Some(37)), (1, true, None), (3, false, None)]
+        {
             let (activity, mut delay) = (Arc::new(Activity::default()), Delay::default());
             activity.begin().set_compressed(gzip);
             let closed = (1..1000).find(|n| {
                 activity
                     .transferred
                     .store(if n % 10 == 0 { mib_per_second << 20 } else { 0 }, Relaxed);
-                delay.is_too_long(&activity, is_urgent)
+                delay.is_too_long(&activity)
             });
             assert_eq!(closed, expected);
         }

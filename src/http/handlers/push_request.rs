@@ -1,6 +1,7 @@
 //! What the path and the headers of a push ask for.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, Method};
@@ -90,7 +91,9 @@ impl PushRequest {
     /// Adds what the headers say to the change that the body gave.
     pub(super) fn complete(&self, mut change: Change) -> ApiResult<Change> {
         match (&mut change, &self.kind) {
-            (Change::Addition(addition), PushKind::Run { age_ms, .. }) => addition.age_ms = *age_ms,
+            (Change::Addition(addition), PushKind::Run { age_ms, .. }) => {
+                Arc::make_mut(addition).age_ms = *age_ms
+            }
             (Change::FailedPush { reason, .. }, kind) if !kind.records_failure() => {
                 return Err(ApiError::Rejected(std::mem::take(reason)));
             }

@@ -38,10 +38,15 @@ impl Machine {
         })
     }
 
+    /// See [`memory::is_held`].
+    pub(crate) fn is_held_by_readers(&self) -> bool {
+        memory::is_held(|| self.view().has_other_readers())
+    }
+
     /// Leases memory, for which readers may first have to release older states. It blocks.
     pub(crate) fn lease(&self, bytes: u64) -> Lease {
         let lease = memory::make_room(bytes);
-        memory::wait_for_readers(bytes, || self.view().has_other_readers());
+        memory::wait_for_readers(|| self.view().has_other_readers());
         lease
     }
 

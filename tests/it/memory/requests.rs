@@ -75,6 +75,36 @@ fn a_stalled_reader_cannot_keep_a_second_state() {
 
 #[test]
 #[ignore = "slow"]
+fn a_long_scrape_delays_the_large_job_that_would_fill_the_memory_meanwhile() {
+    let server = Server::start(&[PROMISED]);
+    let runs = fill(&server);
+    let mut reader = TcpStream::connect(server.addr()).unwrap();
+    reader.write_all(&http::request("GET", "/metrics", &[("Connection", "close")], b"")).unwrap();
+    assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
+    let repeat = || {
+        let path = |run| format!("/metrics/job/runaway/run/{run}");
+        (0..runs).map(|run| server.send("PUT", &path(run), &body(runs + run)).status).collect()
+    };
+    within(128, &[&server], || {
+        std::thread::scope(|scope| {
+            let repeated = scope.spawn(repeat);
+            // At about 10 MB/s, the scrape takes 9 s.
+            let (mut block, mut last) = (Vec::new(), Vec::new());
+            while (&mut reader).take(1 << 20).read_to_end(&mut block).unwrap() > 0 {
+                last = std::mem::take(&mut block);
+                server.send("PUT", "/metrics/job/small", "").ok_text();
+                std::thread::park_timeout(Duration::from_millis(100));
+            }
+            assert!(last.ends_with(b"0\r\n\r\n"), "the scrape was cut off");
+            let statuses: Vec<_> = repeated.join().unwrap();
+            assert!(statuses.iter().all(|it| [200, 503].contains(it)), "{statuses:?}");
+            assert_eq!(statuses.last(), Some(&200));
+        });
+    });
+}
+
+#[test]
+#[ignore = "slow"]
 fn unfinished_requests_hold_up_no_other_client() {
     let server = Server::start(&[PROMISED]);
     let filler = "x".repeat(900_000);

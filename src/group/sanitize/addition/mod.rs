@@ -159,7 +159,7 @@ fn addition(
     let (schedule, mixed_types, age_ms) = Default::default();
     let addition =
         Addition { key, mode, families, rules, limits, schedule, sources, age_ms, mixed_types };
-    Change::Addition(Box::new(addition))
+    Change::Addition(addition.into())
 }
 
 /// Gives a writer's stream for the labels of a series. The hashes are stored, so they must never change.

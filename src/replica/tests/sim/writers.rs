@@ -50,9 +50,10 @@ impl Client {
 }
 
 pub(in crate::replica::tests) fn cumulative((writer, total): Push, limits: WriterLimits) -> Change {
-    let Change::Addition(mut addition) = add_to(GROUP, 0, total.into()) else {
+    let Change::Addition(addition) = add_to(GROUP, 0, total.into()) else {
         panic!("the push is invalid");
     };
+    let mut addition = std::sync::Arc::unwrap_or_clone(addition);
     addition.rules = vec![Rule::Cumulative];
     addition.sources = Some(Sources {
         writers: vec![WriterId { started: start_of(writer), hash: writer.into() }],
@@ -60,7 +61,7 @@ pub(in crate::replica::tests) fn cumulative((writer, total): Push, limits: Write
         is_export: false,
         limits,
     });
-    Change::Addition(addition)
+    Change::Addition(addition.into())
 }
 
 struct Writer {
