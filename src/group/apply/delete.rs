@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use crate::group::change::{BatchHeader, Deletion};
 use crate::group::model::{BatchFormat, Group, Outcome, RequestId};
 use crate::group::select::Selection;
-use crate::group::state::{GroupStore, RemovalCause, View};
+use crate::group::state::{GroupStore, Groups, RemovalCause, View};
 use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
+use crate::time::clock::UnixNanos;
 
 impl Deletion {
     /// Creates a deletion that keeps none of the selected groups. `tried_on` is the view used for
@@ -14,7 +15,7 @@ impl Deletion {
     pub(crate) fn new(selection: Selection, tried_on: &View) -> Deletion {
         Deletion {
             untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,
-            tried_bytes: Some(bytes_read(&selection, tried_on.groups())),
+            tried_bytes: Some(bytes_read(&selection, &tried_on.groups, |_| true)),
             selection,
             keep_scheduled: false,
             keep_jobs: BTreeSet::new(),
@@ -23,8 +24,10 @@ impl Deletion {
     }
 }
 
-fn bytes_read<'g>(selection: &Selection, groups: impl Iterator<Item = &'g Group>) -> u64 {
-    groups.map(|it| selection.bytes_read(it.key()) as u64).sum()
+/// How many bytes the regular expressions read in the groups whose creation time counts.
+fn bytes_read(selection: &Selection, groups: &Groups, counts: impl Fn(UnixNanos) -> bool) -> u64 {
+    let counted = groups.candidates(selection).filter(|it| counts(it.created_at()));
+    counted.map(|it| selection.bytes_read(it.key()) as u64).sum()
 }
 
 impl GroupStore {
@@ -37,12 +40,11 @@ impl GroupStore {
     ) -> Outcome {
         // A creation time in the future came from a wrong clock, before the dry run.
         let is_untried = |at| deletion.tried_until < at && at <= header.at;
-        let all = || self.groups.iter().map(|group| &**group);
-        let mut bytes =
-            bytes_read(&deletion.selection, all().filter(|it| is_untried(it.created_at())));
+        let mut bytes = bytes_read(&deletion.selection, &self.groups, is_untried);
         // An import can create a group with an earlier time.
         if let Some(tried) = deletion.tried_bytes.filter(|_| header.format >= BatchFormat::V6) {
-            bytes = bytes.max(bytes_read(&deletion.selection, all()).saturating_sub(tried));
+            bytes = bytes
+                .max(bytes_read(&deletion.selection, &self.groups, |_| true).saturating_sub(tried));
         }
         if bytes > deletion.untried_bytes_max {
             return Outcome::OverLimit(
@@ -61,7 +63,7 @@ impl GroupStore {
         selection: &Selection,
         keeps: impl Fn(&Group) -> bool,
     ) -> Outcome {
-        let candidates = self.groups.iter().filter(|group| !keeps(group)).cloned();
+        let candidates = self.groups.candidates(selection).filter(|group| !keeps(group)).cloned();
         let found = selection.find(candidates, || true).expect("nothing stops the search");
         self.remove_and_report(id, RemovalCause::Selector, found);
         Outcome::Applied

@@ -186,6 +186,13 @@ impl<E: Entry> Chunked<E> {
         self.chunks().flat_map(Chunk::entries)
     }
 
+    /// The entries from the first one on for which `is_before` does not hold.
+    pub(crate) fn iter_from(&self, is_before: impl Fn(&E) -> bool) -> impl Iterator<Item = &E> {
+        let chunks = std::iter::successors(self.locate(&is_before), |at| self.next(*at));
+        let entries = chunks.filter_map(|at| self.chunk(at)).flat_map(Chunk::entries);
+        entries.skip_while(move |it| is_before(it))
+    }
+
     /// The last entry.
     pub(crate) fn last(&self) -> Option<&E> {
         self.pages.last()?.last()?.entries.last()

@@ -11,9 +11,10 @@ mod parse;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use crate::group::model::{Group, GroupingKey};
+use crate::group::model::{Group, GroupingKey, JOB};
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 use expression::Expression;
@@ -85,6 +86,12 @@ impl Selection {
             }
         }
         Some(groups.into_iter().filter_map(|(group, found)| found.then_some(group)).collect())
+    }
+
+    /// The jobs that can match, sorted. A single `None` stands for all of them.
+    pub(super) fn jobs(&self) -> BTreeSet<Option<&str>> {
+        let jobs: BTreeSet<_> = self.selectors.iter().map(|it| it.exact(JOB)).collect();
+        if jobs.first().is_some_and(Option::is_some) { jobs } else { [None].into() }
     }
 
     /// The worst-case number of regex steps for this key. Needed because a match cannot be interrupted.

@@ -3,7 +3,7 @@ use regex::Regex;
 
 use super::*;
 use crate::exposition::goquote::quote;
-use crate::group::tests::key;
+use crate::group::tests::{Fixture, key, put};
 
 /// Parses a selector and round-trips it through its log encoding.
 fn logged(text: &str) -> Result<Selector, String> {
@@ -35,6 +35,29 @@ fn selectors_match_as_in_prometheus() {
         let selector = logged(text).unwrap();
         let found: Vec<_> = keys.into_iter().filter(|path| selector.matches(&key(path))).collect();
         assert_eq!(found.join(" "), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_selection_that_names_its_jobs_visits_no_others() {
+    let paths =
+        ["a", "a-", "ab", "b", "c"].map(|job| (0..100).map(move |n| format!("{job}/i={n}")));
+    let view = Fixture::with(paths.into_iter().flatten().map(|it| put(&it, ""))).store.view();
+    for (texts, visited) in [
+        (&["job='a'"][..], 100),
+        (&["job='c',i='7'", "job='a-'", "job='c',i=~'8.*'"], 200),
+        (&["job='aa'", "job='z'", "job=''"], 0),
+        (&["job='a'", "i='7'"], 500),
+        (&["job!='a'"], 500),
+        (&[], 500),
+    ] {
+        let selection = Selection { selectors: Selector::parse_all(texts).unwrap(), before: None };
+        let candidates: Vec<_> = view.groups.candidates(&selection).map(|it| &**it).collect();
+        assert_eq!(candidates.len(), visited, "{texts:?}");
+        let [found, expected] = [candidates, view.groups().collect()].map(|groups| {
+            selection.find(groups, || true).unwrap().iter().map(|it| it.slot).collect::<Vec<_>>()
+        });
+        assert_eq!(found, expected, "{texts:?}");
     }
 }
 

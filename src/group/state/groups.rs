@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry, Keyed};
 use crate::group::model::{Group, GroupingKey, Slot};
+use crate::group::select::Selection;
 
 /// Average number of groups per chunk of the sorted list. Persisted bundles depend on it.
 const CHUNK_GROUPS: u32 = 32;
@@ -58,6 +59,21 @@ impl Groups {
     /// All groups, sorted by key.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Group>> {
         self.sorted.iter().filter_map(|listed| self.at(listed.slot))
+    }
+
+    /// The groups that `selection` can match, sorted by key. If it names its jobs, no others are visited.
+    pub(crate) fn candidates<'g>(
+        &'g self,
+        selection: &Selection,
+    ) -> impl Iterator<Item = &'g Arc<Group>> {
+        self.listed(selection).filter_map(|listed| self.at(listed.slot))
+    }
+
+    pub(super) fn listed<'g>(&'g self, selection: &Selection) -> impl Iterator<Item = &'g Listed> {
+        selection.jobs().into_iter().flat_map(move |job| {
+            let rest = self.sorted.iter_from(move |it| job.is_some_and(|job| it.key.job() < job));
+            rest.take_while(move |it| job.is_none_or(|job| it.key.job() == job))
+        })
     }
 
     pub(crate) fn get(&self, key: &GroupingKey) -> Option<&Arc<Group>> {

@@ -10,6 +10,7 @@ use super::groups::Listed;
 use super::{Families, Owner, View, weight};
 use crate::group::chunked::Version;
 use crate::group::model::{Group, GroupFamily, GroupingKey, Shape, Slot};
+use crate::group::select::Selection;
 
 /// Estimates of the index's memory: for a group, for each of its families, and for a metric name.
 const GROUP_BYTES: usize = 128;
@@ -44,19 +45,22 @@ struct IndexedFamily {
 
 impl Subset {
     /// Updates the index to `view`, which may be any earlier or later state, and returns a view that is
-    /// fit only for rendering the selected groups. `select` filters the new groups by their keys.
+    /// fit only for rendering the selected groups. `select` filters the new candidates of `selection`.
     /// If `may_grow` denies the index more bytes, it is emptied, and there is no view.
     pub(crate) fn update<'v, E>(
         &mut self,
         view: &'v View,
+        selection: &Selection,
         select: impl FnOnce(&[&'v Group]) -> Result<Vec<&'v Group>, E>,
         mut may_grow: impl FnMut(usize) -> bool,
     ) -> Result<Option<View>, E> {
         let list = &view.groups.sorted;
         if !self.list.as_ref().is_some_and(|version| list.has_version(version)) {
-            let new = self.unseen(view);
+            let new = self.unseen(view, selection);
             let selected = select(&new)?;
-            if !may_grow(size_of_val(&*new) + selected.len() * GROUP_BYTES) {
+            let slots = new.iter().map(|it| it.slot as usize + 1).max().unwrap_or(0);
+            let seen = slots.saturating_sub(self.seen.len()) * size_of::<Weak<GroupingKey>>();
+            if !may_grow(seen + selected.len() * GROUP_BYTES) {
                 *self = Subset::default();
                 return Ok(None);
             }
@@ -98,8 +102,8 @@ impl Subset {
             + self.families.cache_bytes()
     }
 
-    fn unseen<'v>(&self, view: &'v View) -> Vec<&'v Group> {
-        let new = view.groups.sorted.iter().filter(|Listed { slot, key, .. }| {
+    fn unseen<'v>(&self, view: &'v View, selection: &Selection) -> Vec<&'v Group> {
+        let new = view.groups.listed(selection).filter(|Listed { slot, key, .. }| {
             self.seen.get(*slot as usize).is_none_or(|seen| seen.as_ptr() != Arc::as_ptr(key))
         });
         new.filter_map(|listed| view.groups.at(listed.slot).map(|group| &**group)).collect()

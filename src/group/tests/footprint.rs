@@ -327,7 +327,7 @@ proptest! {
         }
         let view = store.view();
         let some: Vec<&Group> = view.groups().step_by(2).collect();
-        let indexed = crate::group::Subset::default().update(&view, |_| Ok::<_, ()>(some.clone()), |_| true);
+        let indexed = crate::group::Subset::default().update(&view, &crate::group::Selection::default(), |_| Ok::<_, ()>(some.clone()), |_| true);
         let views = [indexed.unwrap().unwrap(), view.only(&some)];
         for encoding in [Encoding::Text, Encoding::ProtoDelimited, Encoding::ProtoText] {
             let [a, b] = views.each_ref().map(|it| it.exposition(&[], Format { encoding, ..TEXT }, false).to_vec());

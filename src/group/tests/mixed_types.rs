@@ -241,7 +241,7 @@ proptest! {
                 alone.apply(Change::Upgrade);
             }
             let view = shared.store.view();
-            let indexed = subset.update(&view, |new| Ok::<_, ()>(new.iter().copied().filter(is_own).collect()), |_| true);
+            let indexed = subset.update(&view, &crate::group::Selection::default(), |new| Ok::<_, ()>(new.iter().copied().filter(is_own).collect()), |_| true);
             let masked = view.only(&view.groups().filter(is_own).collect::<Vec<_>>());
             for filtered in [indexed.unwrap().unwrap(), masked] {
                 for encoding in [Encoding::Text, Encoding::ProtoDelimited] {

@@ -76,6 +76,7 @@ async fn scrape_subset(
             let mut spare = Spare::default();
             let indexed = subset.update(
                 &view,
+                &selection,
                 |new| select(new.iter().copied(), &filter, &selection),
                 |bytes| spare.take(bytes),
             )?;

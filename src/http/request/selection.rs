@@ -113,7 +113,7 @@ impl GroupQuery {
         let before =
             self.older_than.map(|age| now.minus(age)).into_iter().chain(self.pushed_before).min();
         let selection = Selection { selectors: self.selectors, before };
-        let matched = find(|| view.groups(), &selection)?;
+        let matched = find(|| view.groups.candidates(&selection).map(|it| &**it), &selection)?;
         let mut deletion = Deletion::new(selection, view);
         if !self.keep_scheduled {
             return Ok(MatchedGroups { groups: matched, kept: None, deletion });
