@@ -274,13 +274,23 @@ spec:
         severity: warning
     - alert: QuorumgateMemoryFilling
       annotations:
-        description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its memory for stored data.'
+        description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its memory for stored data, mainly through {{ $labels.pushed_job }}.'
         runbook_url: docs/runbooks.md#quorumgatememoryfilling
         summary: The memory for stored data is nearly full.
       expr: |-
-        max by (namespace, job) (
-          max_over_time(quorumgate_memory_used_bytes{job="monitoring/pushgateway"}[5m])
-            / quorumgate_memory_capacity_bytes{job="monitoring/pushgateway"}
+        max by (namespace, job, pushed_job) (
+          max_over_time(quorumgate_limit_usage_ratio{job="monitoring/pushgateway",limit="memory"}[5m])
+        ) >= 0.8
+      labels:
+        severity: warning
+    - alert: QuorumgateStoreFilling
+      annotations:
+        description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its {{ $labels.limit }} limit, mainly through {{ $labels.pushed_job }}.'
+        runbook_url: docs/runbooks.md#quorumgatestorefilling
+        summary: A limit that all jobs share is nearly reached.
+      expr: |-
+        max by (namespace, job, limit, pushed_job) (
+          max_over_time(quorumgate_limit_usage_ratio{job="monitoring/pushgateway",limit!="memory"}[5m])
         ) >= 0.8
       labels:
         severity: warning
