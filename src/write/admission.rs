@@ -20,7 +20,7 @@ use super::pending::PendingChange;
 use super::verdict::Verdict;
 use crate::group::change::{Change, Mutation};
 use crate::group::{
-    BatchHeader, Claim, Footprint, Forecast, GroupingKey, Outcome, RequestId, Size, StateLimits,
+    BatchHeader, Claim, Footprint, Forecast, JobUsage, Outcome, RequestId, Size, StateLimits,
 };
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::quorum::{Ability, Fault, Quorum};
@@ -87,13 +87,17 @@ pub(super) fn judge_space(
         let growth = mutation.encoded_len() as u64;
         space.try_reserve(growth, state).or_else(|_| {
             // A job that may be filling the log leaves its share of the next snapshot free, which compacts it.
-            let job = |key: &GroupingKey| Some(2 * raft.machine.view().job(key.job())?.bytes);
-            let claim =
-                Claim { held: mutation.change.key().and_then(job), growth, is_update: false };
+            let (view, recovers) = (raft.machine.view(), space.recovers(state));
+            let held = mutation.change.key().and_then(|key| Some(2 * view.job(key.job())?.bytes));
+            let is_welcome = || !recovers && JobUsage::has_majority(view.jobs(), state);
+            let held = held.or_else(|| is_welcome().then_some(0));
+            let claim = Claim { held, growth, is_update: false };
             let reserved = space.try_reserve(growth, claim.leaves(0, 3 * state));
-            reserved.map_err(|full| {
-                if space.recovers(state) { Unavailable::Busy(COMPACTING.to_owned()) } else { full }
-            })
+            reserved.map_err(
+                |full| {
+                    if recovers { Unavailable::Busy(COMPACTING.to_owned()) } else { full }
+                },
+            )
         })
     };
     // A voter that has space is down, and may return in time.

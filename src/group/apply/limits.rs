@@ -4,7 +4,7 @@ use crate::exposition::goquote::quote;
 use crate::group::change::{BatchHeader, JobLimit};
 use crate::group::check::Growth;
 use crate::group::model::{Claim, Shared, shorten};
-use crate::group::state::GroupStore;
+use crate::group::state::{GroupStore, JobUsage};
 use crate::limits::USAGE_NAME_BYTES_MAX;
 
 impl GroupStore {
@@ -24,9 +24,12 @@ impl GroupStore {
             let margin = max.checked_div(limits.margin_parts).unwrap_or(0);
             let count = delta.exceeding(used, max - margin)?;
             let held = self.jobs.get(growth.job).map(|job| job.of(limit));
-            let claim = Claim { held, growth: count - used, is_update: growth.is_update() };
-            // Other files can shrink a volume below what is stored. Small jobs that exist keep a margin then.
-            let has_shrunk = limit == Shared::Volume && used > max && held.is_some();
+            let mut claim = Claim { held, growth: count - used, is_update: growth.is_update() };
+            // Other files can shrink a volume below what is stored. Small jobs keep a margin then.
+            let has_shrunk = limit == Shared::Volume
+                && used > max
+                && (held.is_some() || JobUsage::has_majority(self.jobs.iter(), used));
+            claim.held = held.or(has_shrunk.then_some(0));
             let used = if has_shrunk { max - margin / 6 } else { used };
             (!claim.fits(used, max, margin)).then(|| describe(limit, unit, count, max))
         };

@@ -47,6 +47,14 @@ impl JobUsage {
         }
     }
 
+    /// Whether one job has most of the state's bytes, so that new job names are not what fills it.
+    pub(crate) fn has_majority<'j>(
+        mut jobs: impl Iterator<Item = &'j JobUsage>,
+        bytes: u64,
+    ) -> bool {
+        jobs.any(|job| job.bytes > bytes / 2)
+    }
+
     pub(crate) fn empty(group: &Group) -> JobUsage {
         let key = Arc::clone(&group.key);
         let mark = group.mark;

@@ -106,13 +106,16 @@ proptest! {
 }
 
 #[test]
-fn only_small_jobs_that_exist_grow_on_a_volume_that_has_shrunk() {
-    let mut fixture = Fixture::with([put("small", "a 1\n"), put("large", &numbered(0..20_000))]);
-    let volume = fixture.store.totals.state_bytes / 2;
-    let limits = StateLimits { volume, ..only(Shared::Volume) };
-    for (job, is_applied) in [("small", true), ("large", false), ("new", false)] {
-        let outcome = fixture.apply_within(post(job, "more 1\n"), limits);
-        assert_eq!(outcome == Outcome::Applied, is_applied, "{job}: {outcome:?}");
+fn only_small_jobs_grow_on_a_volume_that_has_shrunk() {
+    for large_jobs in [1, 3] {
+        let large = (0..large_jobs).map(|n| put(&format!("large-{n}"), &numbered(0..9000)));
+        let mut fixture = Fixture::with(large.chain([put("small", "a 1\n")]));
+        let volume = fixture.store.totals.state_bytes - 1;
+        let limits = StateLimits { volume, ..only(Shared::Volume) };
+        for (job, is_applied) in [("small", true), ("large-0", false), ("new", large_jobs == 1)] {
+            let outcome = fixture.apply_within(post(job, "more 1\n"), limits);
+            assert_eq!(outcome == Outcome::Applied, is_applied, "{job}: {outcome:?}");
+        }
     }
 }
 

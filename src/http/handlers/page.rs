@@ -37,7 +37,8 @@ pub(in crate::http) async fn status_page(
     };
     let view = restrict(&ctx, view).await?;
     let shows_all = ctx.caller.may_read_all();
-    let (mut status, shared) = (state.replica.status(), state.replica.shared_limits());
+    let mut status = state.replica.status();
+    let shared = if shows_all { state.replica.shared_limits() } else { Vec::new() };
     let (options, render_page) = (state.options.clone(), state.render_page);
     let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = base_url(&options, host);

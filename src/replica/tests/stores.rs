@@ -106,7 +106,9 @@ proptest::proptest! {
             let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), index);
             Entry { log_id, payload: EntryPayload::Normal(Command::from(batch.encode())) }
         };
-        let entries: Vec<_> = (0..).zip(changes).map(entry).collect();
+        let mut entries: Vec<_> = (1..).zip(changes).map(entry).collect();
+        let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), 0);
+        entries.insert(0, Entry { log_id, payload: EntryPayload::Blank });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let [(_dir, _, live), (_other_dir, mut log, mut started)] =
             [(); 2].map(|()| runtime.block_on(Stores.build()).unwrap());
@@ -117,7 +119,7 @@ proptest::proptest! {
 
         runtime.block_on(log.blocking_append(entries.clone())).unwrap();
         runtime.block_on(log.save_committed(entries.last().map(|it| it.log_id))).unwrap();
-        let mut start = openraft::StorageHelper::new(&mut log, &mut started);
+        let mut start = openraft::StorageHelper::new(&mut log, &mut started).with_id(1);
         let replayed = measure(|| runtime.block_on(start.get_initial_state()).unwrap()).1.peak;
         assert_eq!(started.machine.view().digest(), live.machine.view().digest());
         assert!(replayed <= applied + 2 * read_bytes_max(), "{replayed} > {applied}");

@@ -106,10 +106,10 @@ fn concurrent_pushes_that_would_fill_the_disk_are_rejected() {
     eventually(WAIT_TIMEOUT, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 40e6)
     });
-    let body = incompressible(8);
+    let body = incompressible(2);
     let statuses: Vec<u16> = std::thread::scope(|scope| {
         let push = |n: usize| server.send("PUT", &format!("/metrics/job/j/n/{n}"), &body).status;
-        let clients: Vec<_> = (0..12).map(|n| scope.spawn(move || push(n))).collect();
+        let clients: Vec<_> = (0..48).map(|n| scope.spawn(move || push(n))).collect();
         clients.into_iter().map(|client| client.join().unwrap()).collect()
     });
     assert!(statuses.iter().all(|status| [200, 507].contains(status)), "{statuses:?}");

@@ -10,7 +10,7 @@ use crate::harness::process::{Server, WAIT_TIMEOUT};
 #[ignore = "needs root"]
 fn a_runaway_job_leaves_space_for_small_jobs_snapshots_and_a_restart() {
     let Some(disk) = ImageDir::with_tmpfs(256) else { return skip("root and tmpfs") };
-    let dir = disk.backing().join("data");
+    let dir = disk.backing();
     let server = Server::start_in(&dir, &[]);
     let small = |body: &str| server.send("PUT", "/metrics/job/small", body).ok_text();
     small("a 1\n");
