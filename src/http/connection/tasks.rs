@@ -67,8 +67,10 @@ impl Tasks {
         loop {
             memory::next_shortage().await;
             self.join_finished();
+            let delays_large_jobs = memory::is_held(|| true);
             for Client { task, peer, activity, delay } in self.clients.values_mut() {
-                let holds_up = held_up_by(activity).iter().copied().any(memory::is_waiting);
+                let holds_up = held_up_by(activity).iter().copied().any(memory::is_waiting)
+                    || delays_large_jobs && activity.awaits_reader.load(Relaxed);
                 if holds_up && delay.is_too_long(activity) {
                     task.abort();
                     warn_about_client!(*peer, "", "closed a slow connection: memory is short", source = %peer);
