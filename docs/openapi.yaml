@@ -1258,7 +1258,7 @@ components:
             type: object
             required: [limit, used, capacity]
             properties:
-              limit: {type: string, enum: [memory, volume, groups, series, state-bytes]}
+              limit: {type: string, enum: [memory, volume, groups, series, state-bytes, writer-series]}
               used: *count
               capacity: *count
               job: {type: string, description: "From half of the capacity on, the job that fills it. If `jobs` is above 1, a prefix and `*`."}

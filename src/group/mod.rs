@@ -37,7 +37,7 @@ mod state;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub(crate) use apply::forecast::{Forecast, Update};
+pub(crate) use apply::forecast::Forecast;
 pub(crate) use apply::rekey::Rekeyed;
 pub(crate) use change::{
     AddLimits, AddMode, Addition, BatchHeader, Deletion, JobLimit, JobLimits, JobQuota, PushMode,
@@ -50,8 +50,8 @@ pub(crate) use model::{
     BatchFormat, Claim, Deadlines, FamilyRef, GaugeOrigin, Group, GroupFamily, GroupTimes,
     GroupingKey, HashKey, INSTANCE, ImportTimes, JOB, KEY_REUSED, KeyedBody, MixedTypes, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, Packer, Remark, RemarkKind, RequestId, Rule,
-    Schedule, ShapeRef, Shared, Timeline, WriterId, is_time_family, matches_pieces, shorten,
-    stable_hash, suffix_collision, without_other_job,
+    Schedule, ShapeRef, Shared, Timeline, Update, WriterId, is_time_family, matches_pieces,
+    shorten, stable_hash, suffix_collision, without_other_job,
 };
 pub(crate) use render::body::{Exposition, Sink};
 pub(crate) use render::gather::RenderOptions;

@@ -66,17 +66,19 @@ impl Replica {
         Some(self.maybe_running()?.formats.status())
     }
 
-    /// The use and the capacity of each limit that all jobs share.
-    pub(crate) fn shared_limits(&self) -> Vec<(Shared, u64, u64)> {
+    /// The use and the capacity of each limit that all jobs share, and the percentage of that use which is
+    /// kept free for the largest push.
+    pub(crate) fn shared_limits(&self) -> Vec<(Shared, [u64; 3])> {
         let Some(running) = self.maybe_running() else { return Vec::new() };
         let (capacities, view) = (&running.members.capacities, running.raft.machine.view());
+        let memory = capacities.smallest().if_limited();
         let memory =
-            capacities.smallest().if_limited().map(|it| (Shared::Memory, it.used(), it.total()));
-        let others = capacities.limits(BatchFormat::NEWEST).list();
-        memory
-            .into_iter()
-            .chain(others.map(|(limit, max)| (limit, view.totals.of(limit), max)))
-            .collect()
+            memory.map(|it| (Shared::Memory, [it.used(), it.total(), it.reserved_percent()]));
+        let baselines =
+            Some((Shared::Baselines, capacities.flags.writer_series)).filter(|it| it.1 > 0);
+        let others = capacities.limits(BatchFormat::NEWEST).list().chain(baselines);
+        let others = others.map(|(limit, max)| (limit, [view.totals.of(limit), max, 0]));
+        memory.into_iter().chain(others).collect()
     }
 
     /// The cluster as this replica sees it, also without a leader.

@@ -20,7 +20,7 @@ use super::pending::PendingChange;
 use super::verdict::Verdict;
 use crate::group::change::{Change, Mutation};
 use crate::group::{
-    BatchHeader, Claim, Footprint, Forecast, JobUsage, Outcome, RequestId, Size, StateLimits,
+    BatchHeader, Claim, Footprint, Forecast, Outcome, RequestId, Size, StateLimits,
 };
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::quorum::{Ability, Fault, Quorum};
@@ -87,11 +87,10 @@ pub(super) fn judge_space(
         let growth = mutation.encoded_len() as u64;
         space.try_reserve(growth, state).or_else(|_| {
             // A job that may be filling the log leaves its share of the next snapshot free, which compacts it.
-            let (view, recovers) = (raft.machine.view(), space.recovers(state));
+            let (view, recovers) = (raft.machine.view(), space.recovers(state, growth));
             let held = mutation.change.key().and_then(|key| Some(2 * view.job(key.job())?.bytes));
-            let is_welcome = || !recovers && JobUsage::has_majority(view.jobs(), state);
-            let held = held.or_else(|| is_welcome().then_some(0));
-            let claim = Claim { held, growth, is_update: false };
+            let claim =
+                Claim { held: held.or_else(|| (!recovers).then_some(0)), growth, update: None };
             let reserved = space.try_reserve(growth, claim.leaves(0, 3 * state));
             reserved.map_err(
                 |full| {
@@ -132,7 +131,7 @@ pub(super) fn delay_large_jobs(
     let (view, small) = (raft.machine.view(), step(&capacities.smallest()));
     for (PendingChange { mutation: Mutation { change, .. }, .. }, verdict) in zip(waiting, verdicts)
     {
-        let job = change.families().and(change.key()).and_then(|key| view.job(key.job()));
+        let job = change.families().and_then(|_| change.key()).and_then(|key| view.job(key.job()));
         if job.is_some_and(|it| it.bytes > small) {
             *verdict = Verdict::busy(READING);
         }

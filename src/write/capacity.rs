@@ -31,16 +31,24 @@ impl Capacity {
         WINDOW_BYTES.min(self.limit.0 / 8)
     }
 
+    /// What is kept free for repeating the largest push. It was measured with three members. A single one
+    /// sends and receives no copies.
+    fn largest_write(&self) -> u64 {
+        self.state.largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 }
+    }
+
     /// The memory of the groups, and whatever else exceeds what is kept for it.
     pub(crate) fn used(&self) -> u64 {
-        let Footprint { groups, window, largest_write, deletion, .. } = self.state;
-        // It was measured with three members. A single one sends and receives no copies.
-        let largest_write =
-            largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 };
+        let Footprint { groups, window, deletion, .. } = self.state;
         groups
             + window.saturating_sub(self.window())
-            + (largest_write + self.state.further_copy() + deletion)
+            + (self.largest_write() + self.state.further_copy() + deletion)
                 .saturating_sub(self.limit.work())
+    }
+
+    /// How much of [`Capacity::used`] is due to the largest push.
+    pub(crate) fn reserved_percent(&self) -> u64 {
+        self.largest_write().saturating_sub(self.limit.work()) * 100 / self.used().max(1)
     }
 
     /// How large [`Capacity::used`] may get if the estimate is right.

@@ -35,11 +35,13 @@ pub(super) fn admit(
         // The memory that is kept free for a large push is its job's, too.
         held: forecast.job_memory.map(|it| it + forecast.work),
         growth: after.used() - used,
-        is_update: forecast.update.is_some(),
+        update: forecast.update,
     };
     let fits_into = |total: u64| claim.fits(used, total + step, 3 * step);
     let fits = fits_into(capacity.estimated())
-        && (claim.is_update || fits_into(capacity.usable()) || overdraft.take(claim, step / 2));
+        && (claim.update.is_some()
+            || fits_into(capacity.usable())
+            || overdraft.take(claim, step / 2));
     if fits {
         *capacity = after;
     }
@@ -114,7 +116,7 @@ mod tests {
         ) {
             let (mut store, mut overdraft) = (capacity(0, measured_mib), Overdraft::default());
             let mut admits = |store: &mut Capacity, growth, job_memory, update| {
-                let forecast = Forecast { growth, job_memory, update, ..Forecast::default() };
+                let forecast = Forecast { growth, update, job_memory, ..Forecast::default() };
                 admit(store, &mut overdraft, &forecast)
             };
             let (has_new_names, update) = (kind == 0, (kind == 1).then_some(Update::Values));

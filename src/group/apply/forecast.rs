@@ -4,7 +4,7 @@ use super::plan::{NoWrite, Write, WriteKind};
 use super::retry::Attempt;
 use crate::group::change::{BatchHeader, Change, Mutation};
 use crate::group::model::footprint::{self, Footprint, Size};
-use crate::group::model::{Group, GroupFamily, Outcome};
+use crate::group::model::{Group, GroupFamily, Outcome, Shared, Update};
 use crate::group::state::GroupStore;
 use crate::limits::FAILURE_REASON_BYTES_MAX;
 
@@ -22,17 +22,10 @@ pub(crate) struct Forecast {
     pub(crate) has_group: bool,
     /// Whether it gives its group the first TTL or expected interval.
     pub(crate) adds_deadlines: bool,
-    /// Its job's share of the state's memory so far; `None` for a new job.
+    /// Its job's share of the state's memory so far; see [`crate::group::Claim::held`].
     pub(crate) job_memory: Option<u64>,
     /// Why it is invalid, if it is.
     pub(crate) rejection: Option<String>,
-}
-
-/// What a push changes in series that exist.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Update {
-    Values,
-    Labels,
 }
 
 impl Forecast {
@@ -114,8 +107,9 @@ impl GroupStore {
         if forecast.adds_deadlines {
             forecast.growth += footprint::DEADLINES_BYTES;
         }
-        let permille =
-            self.jobs.get(key.job()).map(|job| job.bytes * 1000 / self.totals.state_bytes);
+        let total = self.totals.state_bytes;
+        let held = self.jobs.held(key.job(), Shared::Memory, total, forecast.update);
+        let permille = held.map(|bytes| bytes * 1000 / total);
         let job_memory = permille.map(|it| self.footprint().groups / 1000 * it);
         Some(Forecast { has_group: group.is_some(), job_memory, ..forecast })
     }
@@ -147,8 +141,6 @@ impl GroupStore {
         for old in plan.removed.iter().filter_map(|at| plan.stored(*at)) {
             removed += old.memory() + shape(&old.shape, 1) + leaves(old.name());
         }
-        let is_update = plan.growth().is_update() && plan.writer_bytes.is_slight();
-        let keeps_shapes = plan.pushed.iter().all(|it| it.new_shape.is_none());
         let growth = added.saturating_sub(removed);
         let work = plan.work();
         let copy = work.copy.added.saturating_sub(work.copy.removed);
@@ -156,7 +148,7 @@ impl GroupStore {
             growth,
             work: work.request.max(writer_work(write).unwrap_or(0)),
             copy: copy + plan.group.as_ref().filter(|_| copy > 0).map_or(0, |it| it.copy_bytes()),
-            update: is_update.then_some(if keeps_shapes { Update::Values } else { Update::Labels }),
+            update: plan.growth().update().filter(|_| plan.writer_bytes.is_slight()),
             ..Forecast::default()
         }
     }

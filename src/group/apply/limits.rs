@@ -4,7 +4,7 @@ use crate::exposition::goquote::quote;
 use crate::group::change::{BatchHeader, JobLimit};
 use crate::group::check::Growth;
 use crate::group::model::{Claim, Shared, shorten};
-use crate::group::state::{GroupStore, JobUsage};
+use crate::group::state::GroupStore;
 use crate::limits::USAGE_NAME_BYTES_MAX;
 
 impl GroupStore {
@@ -23,14 +23,20 @@ impl GroupStore {
             let used = self.totals.of(limit);
             let margin = max.checked_div(limits.margin_parts).unwrap_or(0);
             let count = delta.exceeding(used, max - margin)?;
-            let held = self.jobs.get(growth.job).map(|job| job.of(limit));
-            let mut claim = Claim { held, growth: count - used, is_update: growth.is_update() };
-            // Other files can shrink a volume below what is stored. Small jobs keep a margin then.
-            let has_shrunk = limit == Shared::Volume
-                && used > max
-                && (held.is_some() || JobUsage::has_majority(self.jobs.iter(), used));
-            claim.held = held.or(has_shrunk.then_some(0));
-            let used = if has_shrunk { max - margin / 6 } else { used };
+            let update = growth.update();
+            let held = self.jobs.held(growth.job, limit, used, update);
+            let claim = Claim { held, growth: count - used, update };
+            // Other files can shrink a volume below what is stored. Small jobs then share one margin.
+            let is_small = |bytes| bytes <= margin / 3;
+            let own = self.jobs.get(growth.job).map_or(0, |job| job.bytes) + claim.growth;
+            let used = if limit == Shared::Volume && used > max && is_small(own) {
+                let small = self.jobs.iter().map(|job| job.bytes).filter(|it| is_small(*it));
+                let mut counted = small.take_while(|_| update.is_none());
+                let add = |sum: u64, bytes| Some(sum + bytes).filter(|sum| *sum <= max);
+                counted.try_fold(max - margin, add).unwrap_or(max)
+            } else {
+                used
+            };
             (!claim.fits(used, max, margin)).then(|| describe(limit, unit, count, max))
         };
         self.exceeded_job_limit(growth).or_else(|| limits.list().find_map(exceeded))

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use crate::group::change::PushMode;
 use crate::group::model::{
     Content, Deadlines, Digest, FamilyRef, FamilySum, Fingerprint, Group, GroupFamily, GroupHasher,
-    GroupingKey, MixedTypes, Patch, SeriesTime, Shape, ShapeRef, TIME_FAMILIES, family_bytes,
-    is_time_family, time_bytes,
+    GroupingKey, MixedTypes, Patch, SeriesTime, Shape, ShapeRef, TIME_FAMILIES, Update,
+    family_bytes, is_time_family, time_bytes,
 };
 use crate::group::state::{GroupMemory, GroupStore};
 use crate::time::clock::UnixNanos;
@@ -276,6 +276,7 @@ impl<'a> Plan<'a> {
                 growth.bytes.added +=
                     family_bytes(texts, sum.metrics_len + size_of_val(content.times()));
             }
+            growth.has_new_shapes |= planned.new_shape.is_some();
             growth.subtract(old);
         }
         self.removed.iter().for_each(|at| growth.subtract(self.stored(*at)));
@@ -390,6 +391,7 @@ pub(crate) struct Growth<'a> {
     pub(crate) groups: Delta,
     pub(crate) series: Delta,
     pub(crate) bytes: Delta,
+    has_new_shapes: bool,
 }
 
 /// The memory that writing a plan takes for a moment.
@@ -432,12 +434,13 @@ impl<'a> Growth<'a> {
             groups: added(1),
             series: added(TIME_FAMILIES.len() as u64),
             bytes: added(time_bytes(key)),
+            has_new_shapes: true,
         }
     }
 
-    /// Whether it adds no series, and lengthens values and labels only slightly.
-    pub(crate) fn is_update(&self) -> bool {
-        self.series.added <= self.series.removed && self.bytes.is_slight()
+    pub(crate) fn update(&self) -> Option<Update> {
+        (self.series.added <= self.series.removed && self.bytes.is_slight())
+            .then_some(if self.has_new_shapes { Update::Labels } else { Update::Values })
     }
 
     fn subtract(&mut self, family: Option<&GroupFamily>) {

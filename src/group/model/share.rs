@@ -12,6 +12,8 @@ pub(crate) enum Shared {
     Groups,
     Series,
     StateBytes,
+    /// Those of cumulative writers. At this limit, writers are forgotten, and no push is rejected.
+    Baselines,
 }
 
 impl Shared {
@@ -23,29 +25,52 @@ impl Shared {
             Shared::Groups => "groups",
             Shared::Series => "series",
             Shared::StateBytes => "state-bytes",
+            Shared::Baselines => "writer-series",
         }
+    }
+}
+
+/// What a push changes that adds no series, and makes the stored ones at most a quarter larger.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Update {
+    /// Counts get longer as they rise, which no client can avoid.
+    Values,
+    Labels,
+}
+
+/// How the names of a *crowd* start, if this name has a run id: a word of digits, or with two of them. The
+/// jobs of a crowd count as one job.
+pub(crate) fn crowd_of(job: &str) -> Option<&str> {
+    let is_separator = |it: char| !it.is_ascii_alphanumeric();
+    let is_id = |word: &str| {
+        let digits = word.bytes().filter(u8::is_ascii_digit).count();
+        digits >= word.len().clamp(1, 2)
+    };
+    match job.split(is_separator).enumerate().find(|(_, word)| is_id(word))? {
+        (0, id) if id.len() >= 8 && id.bytes().all(|it| it.is_ascii_hexdigit()) => Some(""),
+        (0, id) => id.split(|it: char| it.is_ascii_digit()).next(),
+        _ => job.split_inclusive(is_separator).next(),
     }
 }
 
 /// What a change takes of one limit.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Claim {
-    /// What its job has of that limit; `None` for a new job name.
+    /// What its job has of that limit; `None` for a new job name, or for one of a crowd that fills the limit.
     pub(crate) held: Option<u64>,
     pub(crate) growth: u64,
-    /// Whether it only makes stored series slightly larger, as rising counts do.
-    pub(crate) is_update: bool,
+    pub(crate) update: Option<Update>,
 }
 
 impl Claim {
-    /// How much of `margin` must be free afterwards. In this order, these stop: the growth of a large job,
-    /// the updates of a job with most of the `capacity`, new job names, and the updates of other large jobs.
+    /// How much of `margin` must be free afterwards. In this order, these stop: the growth of a large job; its
+    /// longer labels, and its values if it has most of the `capacity`; new job names; its values otherwise.
     pub(crate) fn leaves(self, capacity: u64, margin: u64) -> u64 {
         let own = self.held.unwrap_or(0) + self.growth;
-        let most = match self.is_update {
-            false => margin,
-            true if own > capacity / 2 => margin / 3 * 2,
-            true => margin / 6,
+        let most = match self.update {
+            None => margin,
+            Some(Update::Values) if own <= capacity / 2 => margin / 6,
+            Some(_) => margin / 3 * 2,
         };
         let least = if self.held.is_none() { margin / 3 } else { 0 };
         most.min(own / 2).max(least)

@@ -1,49 +1,56 @@
-//! Finds the job that fills a shared limit, or the crowd of jobs whose names differ only in an id.
+//! Finds the job that fills a shared limit, or the crowd of job names.
+
+use std::collections::BTreeMap;
 
 use super::{JobUsage, View};
-use crate::group::model::Shared;
-use crate::limits::USAGE_NAME_BYTES_MAX;
+use crate::group::model::{Group, Shared, crowd_of};
 
-/// One job, or all jobs whose names start with `name`.
+/// One job, or several whose names start with `name`.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Filler<'v> {
     pub(crate) name: &'v str,
     pub(crate) jobs: u64,
-    /// Their share of what is stored.
+    /// Their share of what is used.
     pub(crate) percent: u64,
 }
 
 impl View {
-    /// The jobs with the longest common prefix that hold most of `limit`, or the largest of them if it has a
-    /// quarter of that. Jobs are sorted by name, so those include the job in the middle.
-    pub(crate) fn filler(&self, limit: Shared) -> Option<Filler<'_>> {
-        let (total, mut sum) = (self.totals.of(limit), 0);
-        let middle = self.jobs().find(|job| {
-            sum += job.of(limit);
-            sum > total / 2
-        });
-        let middle = middle?.job();
-        let common = |job: &JobUsage| {
-            let pairs = job.job().bytes().zip(middle.bytes()).take(USAGE_NAME_BYTES_MAX);
-            pairs.take_while(|(a, b)| a == b).count()
+    /// The largest job, or a crowd that is larger even without its largest job. If those have less than a
+    /// tenth, ids may lack digits, so any jobs with the same first word are a crowd.
+    ///
+    /// `reserved_percent` of the use is kept free for the largest push, and counts for its job.
+    pub(crate) fn filler(&self, limit: Shared, reserved_percent: u64) -> Option<Filler<'_>> {
+        let total = self.totals.of(limit);
+        let reserved = total * reserved_percent / (100 - reserved_percent.min(99));
+        let work = |it: &&Group| {
+            it.writers()
+                .map(|it| it.work(&[]))
+                .fold(u64::from(it.largest_write_kib) << 10, u64::max)
         };
-        let mut by_length = [0; USAGE_NAME_BYTES_MAX + 1];
-        for job in self.jobs() {
-            by_length.iter_mut().take(common(job) + 1).for_each(|sum| *sum += job.of(limit));
+        let pusher = (reserved > 0).then(|| self.groups().max_by_key(work)).flatten();
+        let held = |job: &JobUsage| {
+            job.of(limit) + pusher.filter(|it| it.key().job() == job.job()).map_or(0, |_| reserved)
+        };
+        let largest = self.jobs().max_by_key(|job| held(job))?;
+        let mut found = (largest.job(), 1, held(largest));
+        let rules: [fn(&str) -> Option<&str>; 2] =
+            [crowd_of, |job| job.split_inclusive(|it: char| !it.is_ascii_alphanumeric()).next()];
+        for rule in rules {
+            let mut crowds = BTreeMap::new();
+            for (name, job) in self.jobs().filter_map(|job| Some((rule(job.job())?, job))) {
+                let (jobs, sum, most) = crowds.entry(name).or_insert((0, 0, 0));
+                (*jobs, *sum, *most) = (*jobs + 1, *sum + held(job), held(job).max(*most));
+            }
+            for (name, (jobs, sum, most)) in crowds {
+                if sum - most > found.2 {
+                    found = (name, jobs, sum);
+                }
+            }
+            if found.2 >= total / 10 {
+                break;
+            }
         }
-        let length = by_length.iter().rposition(|sum| *sum > total / 2)?;
-        // Ids often start alike, so the prefix ends with a separator, or else before the first digit.
-        let prefix = middle.split_at(middle.floor_char_boundary(length)).0;
-        let words =
-            Some(prefix.trim_end_matches(char::is_alphanumeric)).filter(|it| !it.is_empty());
-        let prefix = words.or_else(|| prefix.split(char::is_numeric).next())?;
-        let crowd = || self.jobs().filter(|job| job.job().starts_with(prefix));
-        let (largest, all) =
-            (crowd().max_by_key(|job| job.of(limit))?, crowd().map(|job| job.of(limit)).sum());
-        let (name, jobs, held) = match largest.of(limit) {
-            own if 4 * own >= all => (largest.job(), 1, own),
-            _ => (prefix, crowd().count() as u64, all),
-        };
-        Some(Filler { name, jobs, percent: held * 100 / total })
+        let (name, jobs, held) = found;
+        Some(Filler { name, jobs, percent: (held * 100).checked_div(total + reserved)? })
     }
 }

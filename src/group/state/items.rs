@@ -66,6 +66,7 @@ impl Totals {
         match limit {
             Shared::Groups => self.groups,
             Shared::Series => self.series,
+            Shared::Baselines => self.baselines,
             Shared::Memory | Shared::Volume | Shared::StateBytes => self.state_bytes,
         }
     }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry, Keyed};
-use crate::group::model::{Group, GroupingKey, Shared};
+use crate::group::model::{Group, GroupingKey, Shared, Update, crowd_of};
 
 /// Average number of jobs per chunk.
 const CHUNK_JOBS: u32 = 16;
@@ -32,6 +32,30 @@ pub(crate) struct JobUsage {
     pub(crate) refused: u64,
 }
 
+impl Chunked<JobUsage> {
+    /// See [`crate::group::Claim::held`]. A crowd fills a limit if it has a third of the `total`, or very
+    /// many names. A job that is large by itself, or only updates its series, counts alone.
+    pub(crate) fn held(
+        &self,
+        job: &str,
+        limit: Shared,
+        total: u64,
+        update: Option<Update>,
+    ) -> Option<u64> {
+        const NAMES_MAX: usize = 1024;
+        let own = self.get(job)?.of(limit);
+        let fills = |crowd: &str| {
+            let near = self.iter_from(|it| it.job() < crowd).take(2 * NAMES_MAX);
+            let members = near.take_while(|it| it.job().starts_with(crowd));
+            let members = members.filter(|it| crowd_of(it.job()) == Some(crowd));
+            let (names, sum) =
+                members.fold((0, 0), |(names, sum), it| (names + 1, sum + it.of(limit)));
+            names >= NAMES_MAX || sum > total / 3
+        };
+        (update.is_some() || own > total / 24 || !crowd_of(job).is_some_and(fills)).then_some(own)
+    }
+}
+
 impl JobUsage {
     /// The value of the label `job`.
     pub(crate) fn job(&self) -> &str {
@@ -43,16 +67,9 @@ impl JobUsage {
         match limit {
             Shared::Groups => self.groups,
             Shared::Series => self.series,
+            Shared::Baselines => self.baselines,
             Shared::Memory | Shared::Volume | Shared::StateBytes => self.bytes,
         }
-    }
-
-    /// Whether one job has most of the state's bytes, so that new job names are not what fills it.
-    pub(crate) fn has_majority<'j>(
-        mut jobs: impl Iterator<Item = &'j JobUsage>,
-        bytes: u64,
-    ) -> bool {
-        jobs.any(|job| job.bytes > bytes / 2)
     }
 
     pub(crate) fn empty(group: &Group) -> JobUsage {

@@ -11,7 +11,7 @@ use prost::encoding::{WireType, encode_key};
 use super::group_items::item_key;
 use super::groups::GroupMemory;
 use crate::exposition::wire::{Fields, put_delimited};
-use crate::group::model::{Baseline, BatchFormat, Group, GroupingKey, Writer, WriterId};
+use crate::group::model::{Baseline, BatchFormat, Group, GroupingKey, Writer, WriterId, crowd_of};
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
@@ -73,19 +73,6 @@ impl Ranking {
     }
 }
 
-/// What precedes the run id that a job's name may have: its first word with two digits, or else its last
-/// word. Jobs that have this in common are a crowd. Changing it requires a new log format.
-fn stem(job: &str) -> Option<&str> {
-    let (mut at, mut last) = (0, None);
-    for word in job.split_inclusive(|it: char| !it.is_ascii_alphanumeric()) {
-        if word.bytes().filter(u8::is_ascii_digit).count() >= 2 {
-            return job.get(..at);
-        }
-        (last, at) = (job.get(..at), at + word.len());
-    }
-    last.filter(|it| !it.is_empty())
-}
-
 /// How likely a writer has exited, judged by the last push of any writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Activity {
@@ -101,7 +88,7 @@ pub(crate) struct WriterQueue {
     /// The first and the last writer of each group.
     ends: BTreeSet<Idle>,
     jobs: Ranking,
-    /// By [`stem`].
+    /// By [`crowd_of`].
     crowds: Ranking,
     baselines: u64,
     /// By [`Writer::work`].
@@ -130,8 +117,8 @@ impl WriterQueue {
         let count = group.baseline_count();
         let rank = (Reverse(count), first.clone());
         self.jobs.set(group.key.job(), &rank, is_ranked);
-        if let Some(stem) = stem(group.key.job()) {
-            self.crowds.set(stem, &rank, is_ranked);
+        if let Some(crowd) = crowd_of(group.key.job()) {
+            self.crowds.set(crowd, &rank, is_ranked);
         }
         if is_ranked {
             self.baselines += count;
@@ -161,14 +148,14 @@ impl WriterQueue {
         self.jobs.by_name.get(self.jobs.first_job()?)
     }
 
-    /// From format 7 on: the largest crowd, if it is larger than the largest job, and that job has at most a
-    /// quarter of all baselines. If that job has pushed last, it may be the cause, and a sixteenth is enough.
+    /// From format 7 on: the largest crowd, if it is larger than the largest job even without that job. If
+    /// that job has pushed last, it may be the cause of the growth, and a sixteenth of all baselines is enough.
     fn filling_crowd(&self, format: BatchFormat) -> Option<&Holder> {
-        let crowd = self.crowds.by_name.get(stem(self.crowds.first_job()?)?)?;
-        let job = self.largest_job()?.baselines;
-        let parts = if self.jobs.first_job()? == self.last()?.key.job() { 16 } else { 4 };
-        (format >= BatchFormat::V7 && crowd.baselines > job && job <= self.baselines / parts)
-            .then_some(crowd)
+        let (name, job) = (crowd_of(self.crowds.first_job()?)?, self.jobs.first_job()?);
+        let (crowd, own) = (self.crowds.by_name.get(name)?, self.largest_job()?.baselines);
+        let others = crowd.baselines - if crowd_of(job) == Some(name) { own } else { 0 };
+        let is_cause = job == self.last()?.key.job() && own > self.baselines / 16;
+        (format >= BatchFormat::V7 && others > own && !is_cause).then_some(crowd)
     }
 
     /// The longest idle writer of each group of the job or crowd with the most baselines, the largest group

@@ -17,6 +17,8 @@ enum Growth {
     Buckets,
     LabelLength,
     JobNames,
+    /// Each new name pushes again a few runs later.
+    JobNamesTwice,
     RejectedGroups,
 }
 
@@ -36,7 +38,9 @@ impl Growth {
             Growth::LabelLength => {
                 put("runaway", &format!("m{{a=\"{}\"}} 1\n", "x".repeat((n + step) * 300)))
             }
-            Growth::JobNames => put(&format!("runaway-{:x}", n * 7919), &numbered(0..step)),
+            Growth::JobNames | Growth::JobNamesTwice => {
+                put(&format!("runaway-{:x}-{n}", n * 7919), &numbered(0..step))
+            }
             Growth::RejectedGroups => put(&group, "# TYPE small counter\nsmall 1\n"),
         }
     }
@@ -59,14 +63,23 @@ fn only(limit: Shared) -> StateLimits {
         Shared::Groups => StateLimits { groups: 200, ..none },
         Shared::Series => StateLimits { series: 600, ..none },
         Shared::StateBytes => StateLimits { bytes: 100_000, ..none },
-        Shared::Volume | Shared::Memory => StateLimits { volume: 100_000, ..none },
+        _ => StateLimits { volume: 100_000, ..none },
     }
 }
 
 fn runaways() -> impl Strategy<Value = (Growth, Shared)> {
     use Growth::*;
-    let all =
-        [Groups, Series, AddedSeries, Writers, Buckets, LabelLength, JobNames, RejectedGroups];
+    let all = [
+        Groups,
+        Series,
+        AddedSeries,
+        Writers,
+        Buckets,
+        LabelLength,
+        JobNames,
+        JobNamesTwice,
+        RejectedGroups,
+    ];
     prop::sample::select(all.to_vec())
         .prop_flat_map(|it| (Just(it), prop::sample::select(it.fills())))
 }
@@ -91,13 +104,19 @@ proptest! {
                 n += step;
             }
         }
+        if growth == Growth::JobNamesTwice {
+            let names: Vec<_> = fixture.store.view().jobs().map(|it| it.job().to_owned()).collect();
+            for name in names.iter().filter(|it| *it != "small") {
+                fixture.apply_within(put(&format!("{name}/stage=2"), ""), limits);
+            }
+        }
         let (view, (_, max)) = (fixture.store.view(), limits.list().next().unwrap());
         prop_assert!((90..=99).contains(&(view.totals.of(limit) * 100 / max)));
-        let name = if growth == Growth::JobNames { "runaway-" } else { "runaway" };
-        prop_assert_eq!(view.filler(limit).unwrap().name, name);
+        let is_crowd = matches!(growth, Growth::JobNames | Growth::JobNamesTwice);
+        prop_assert_eq!(view.filler(limit, 0).unwrap().name, if is_crowd { "runaway-" } else { "runaway" });
 
         let mut apply = |change| fixture.apply_within(change, limits);
-        if growth != Growth::JobNames {
+        if !is_crowd {
             prop_assert_eq!(apply(put("new", "new 1\n")), Outcome::Applied);
         }
         prop_assert_eq!(apply(post("small", "more 1\n")), Outcome::Applied);
@@ -106,34 +125,54 @@ proptest! {
 }
 
 #[test]
-fn only_small_jobs_grow_on_a_volume_that_has_shrunk() {
-    for large_jobs in [1, 3] {
-        let large = (0..large_jobs).map(|n| put(&format!("large-{n}"), &numbered(0..9000)));
-        let mut fixture = Fixture::with(large.chain([put("small", "a 1\n")]));
-        let volume = fixture.store.totals.state_bytes - 1;
-        let limits = StateLimits { volume, ..only(Shared::Volume) };
-        for (job, is_applied) in [("small", true), ("large-0", false), ("new", large_jobs == 1)] {
-            let outcome = fixture.apply_within(post(job, "more 1\n"), limits);
-            assert_eq!(outcome == Outcome::Applied, is_applied, "{job}: {outcome:?}");
-        }
-    }
+fn longer_labels_stop_before_new_jobs_even_beside_larger_jobs() {
+    let limits = only(Shared::StateBytes);
+    let labels = |bytes| format!("m{{a=\"{}\"}} 1\n", "x".repeat(bytes));
+    let mut fixture = Fixture::with([put("other", &labels(55_000))]);
+    let mut apply = |change| fixture.apply_within(change, limits) == Outcome::Applied;
+    assert!((150..300).any(|n| !apply(put("runaway", &labels(n * 200)))));
+    assert!(apply(put("new", "new 1\n")));
 }
 
 #[test]
-fn the_filler_is_one_job_or_a_crowd_with_a_common_prefix() {
+fn small_jobs_share_one_margin_on_a_volume_that_has_shrunk() {
+    let mut fixture = Fixture::with([put("large", &numbered(0..9000)), put("small", "a 1\n")]);
+    let before = fixture.store.totals.state_bytes;
+    let limits = StateLimits { volume: before / 4 * 3, ..only(Shared::Volume) };
+    let mut apply = |change| fixture.apply_within(change, limits) == Outcome::Applied;
+    assert!(!apply(post("large", "more 1\n")) && apply(put("new", "more 1\n")));
+    assert!((0..100).any(|n| !apply(put(&format!("ci-{n}"), "more 1\n"))));
+    assert!(apply(post("small", "more 1\n")));
+    assert!(fixture.store.totals.state_bytes < before + limits.volume / 16);
+}
+
+#[test]
+fn the_filler_is_one_job_or_a_crowd() {
     let crowd = |name: fn(usize) -> String| (0..30).map(|n| (name(n), 1)).collect::<Vec<_>>();
+    let with =
+        |name: &str, groups, others: Vec<_>| [vec![(name.to_owned(), groups)], others].concat();
     for (jobs, name, count, percent) in [
-        (vec![("team-a".to_owned(), 30), ("team-b".to_owned(), 25)], "team-a", 1, 46),
-        (crowd(|n| format!("ci-1799{n:02}")), "ci-", 30, 75),
-        (crowd(|n| format!("build1799{n:02}")), "build", 30, 75),
-        (crowd(|n| format!("é{n}")), "é", 30, 75),
+        (with("team-a", 30, with("team-b", 25, vec![])), "team-a", 1, 52),
+        (with("ci-release", 18, crowd(|n| format!("ci-{}-{n}", "x".repeat(n)))), "ci-", 30, 60),
+        (with("shard-99", 68, crowd(|n| format!("shard-{n}"))), "shard-99", 1, 68),
+        (with("web01", 18, crowd(|n| format!("build1799{n:02}"))), "build", 30, 60),
+        (crowd(|n| format!("{:08x}-deploy", n * 99_999_937)), "", 30, 93),
+        (crowd(|n| format!("ci-{}", "x".repeat(n))), "ci-", 30, 93),
+        (crowd(|n| format!("é{n}")), "é", 30, 93),
     ] {
-        let groups =
-            jobs.iter().map(|(job, groups)| (job.as_str(), *groups)).chain([("other", 10)]);
+        let groups = jobs.iter().map(|(job, groups)| (job.as_str(), *groups)).chain([("other", 2)]);
         let paths =
             groups.flat_map(|(job, groups)| (0..groups).map(move |n| format!("{job}/i={n}")));
         let view = Fixture::with(paths.map(|path| put(&path, ""))).store.view();
-        assert_eq!(view.filler(Shared::Groups), Some(Filler { name, jobs: count, percent }));
+        assert_eq!(view.filler(Shared::Groups, 0), Some(Filler { name, jobs: count, percent }));
     }
-    assert_eq!(Fixture::new().store.view().filler(Shared::Groups), None);
+    assert_eq!(Fixture::new().store.view().filler(Shared::Groups, 0), None);
+}
+
+#[test]
+fn the_memory_that_is_kept_for_the_largest_push_counts_for_its_job() {
+    let many = (0..20).map(|n| put(&format!("many/i={n}"), &numbered(0..1000)));
+    let view = Fixture::with(many.chain([put("single", &numbered(0..9000))])).store.view();
+    let name = |reserved_percent| view.filler(Shared::Memory, reserved_percent).unwrap().name;
+    assert_eq!([name(0), name(60)], ["many", "single"]);
 }

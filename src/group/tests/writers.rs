@@ -151,15 +151,15 @@ fn a_crowd_of_job_names_loses_its_own_baselines_from_format_7_on() {
         |n| format!("ci-{n}"),
         |n| format!("build17{n}"),
         |n| format!("k8s-ci-{:08x}-{n:04x}-run", u32::from(n) * 7919),
-        |n| format!("ci_{}", "x".repeat(1 + usize::from(n))),
+        |n| format!("ci_{}_{n}", "x".repeat(1 + usize::from(n))),
         |n| format!("é{n}"),
     ];
     for (name, format) in names.iter().flat_map(|it| [(it, BatchFormat::V6), (it, BatchFormat::V7)])
     {
         let mut fixture = Fixture { format, ..Fixture::new() };
-        fixture.step(push("k8s-billing", 8, 1));
+        fixture.step(push("k8s-billing", 13, 1));
         (0..40).for_each(|n| drop(fixture.apply(push(&name(n), 2, 1))));
-        let is_forgotten = fixture.step(push("k8s-billing", 8, 2)).contains("Uncounted");
+        let is_forgotten = fixture.step(push("k8s-billing", 13, 2)).contains("Uncounted");
         assert_eq!(is_forgotten, format == BatchFormat::V6, "{}", name(1));
     }
 }

@@ -92,7 +92,7 @@ impl PushRequest {
     pub(super) fn complete(&self, mut change: Change) -> ApiResult<Change> {
         match (&mut change, &self.kind) {
             (Change::Addition(addition), PushKind::Run { age_ms, .. }) => {
-                Arc::make_mut(addition).age_ms = *age_ms
+                Arc::make_mut(addition).age_ms = *age_ms;
             }
             (Change::FailedPush { reason, .. }, kind) if !kind.records_failure() => {
                 return Err(ApiError::Rejected(std::mem::take(reason)));

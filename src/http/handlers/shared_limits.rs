@@ -5,9 +5,9 @@ use crate::group::{Filler, Shared, View, shorten};
 use crate::limits::USAGE_NAME_BYTES_MAX;
 
 /// Describes the limits, the fullest first. From half of a limit on, this passes over all jobs.
-pub(super) fn describe(limits: Vec<(Shared, u64, u64)>, view: &View) -> Vec<SharedLimit> {
-    let describe = |(limit, used, capacity): (Shared, u64, u64)| {
-        let filler = (used >= capacity.div_ceil(2)).then(|| view.filler(limit)).flatten();
+pub(super) fn describe(limits: Vec<(Shared, [u64; 3])>, view: &View) -> Vec<SharedLimit> {
+    let describe = |(limit, [used, capacity, reserved]): (Shared, [u64; 3])| {
+        let filler = (used >= capacity.div_ceil(2)).then(|| view.filler(limit, reserved)).flatten();
         let job = filler.as_ref().map(|Filler { name, jobs, .. }| {
             format!("{}{}", shorten(name, USAGE_NAME_BYTES_MAX), if *jobs > 1 { "*" } else { "" })
         });

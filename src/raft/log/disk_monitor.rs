@@ -141,7 +141,7 @@ async fn sample_space(
 ) {
     let mut ticks = ticks.every(MONITOR_INTERVAL);
     let mut is_unknown = false;
-    let (mut sampled_at, mut measured) = (None, None::<(Instant, u64)>);
+    let (mut sampled_at, mut volume) = (None, Volume::default());
     loop {
         ticks.tick().await;
         let (steps, is_busy) = log.write_progress();
@@ -164,16 +164,45 @@ async fn sample_space(
         }
         let Ok(free) = free else { continue };
         space.set_free(free);
-        // This reads directories, so an idle replica skips it.
-        if measured
-            .is_none_or(|(at, was)| at.elapsed() >= PROBE_INTERVAL && was.abs_diff(free) > 1 << 20)
-        {
+        if volume.is_due(free) {
             let data_dir = Arc::clone(data_dir);
             if let Ok(Ok(bytes)) = blocking::spawn_blocking(move || data_dir.volume_bytes()).await {
-                space.set_volume(bytes);
-                measured = Some((Instant::now(), free));
+                space.set_volume(volume.record(free, bytes));
             }
         }
+    }
+}
+
+/// The last measurements of the volume. A deleted file that is still open lowers them for some seconds, and
+/// one that is deleted meanwhile can raise a single one.
+#[derive(Default)]
+struct Volume {
+    sizes: Vec<u64>,
+    /// The time of the last one, and the free space then.
+    last: Option<(Instant, u64)>,
+}
+
+impl Volume {
+    const KEPT: usize = 12;
+    const NOISE_BYTES: u64 = 1 << 20;
+
+    /// Measuring reads directories, so an idle replica stops once the sizes agree.
+    fn is_due(&self, free: u64) -> bool {
+        let differs = |a: u64, b| a.abs_diff(b) > Self::NOISE_BYTES;
+        let varies = self.sizes.iter().zip(self.sizes.iter().skip(1)).any(|(a, b)| differs(*a, *b));
+        self.last.is_none_or(|(at, was)| {
+            at.elapsed() >= PROBE_INTERVAL && (varies || differs(was, free))
+        })
+    }
+
+    /// Returns the second largest size.
+    fn record(&mut self, free: u64, bytes: u64) -> u64 {
+        self.last = Some((Instant::now(), free));
+        self.sizes.insert(0, bytes);
+        self.sizes.truncate(Self::KEPT);
+        let mut sorted = self.sizes.clone();
+        sorted.sort_unstable();
+        sorted.into_iter().nth_back(1).unwrap_or(bytes)
     }
 }
 
@@ -198,5 +227,15 @@ mod tests {
         let mut waits = Waits::default();
         assert!((1..100).all(|steps| !waits.tick((steps, true))));
         assert_eq!(waits.latency(), Duration::ZERO);
+    }
+
+    #[test]
+    fn only_a_lasting_change_of_the_volume_counts() {
+        let mut volume = Volume::default();
+        let mut record =
+            |sizes: &[u64]| sizes.iter().map(|it| volume.record(0, *it)).collect::<Vec<_>>();
+        assert_eq!(record(&[50, 50, 70, 50, 30, 30, 30, 30, 50, 50]), [50; 10]);
+        assert_eq!(record(&[20; 11])[9..], [50, 20]);
+        assert_eq!(record(&[90, 90]), [20, 90]);
     }
 }

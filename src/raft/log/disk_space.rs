@@ -72,9 +72,11 @@ impl DiskSpace {
         Some(self.shares()?.0)
     }
 
-    /// Whether compacting the log will free space for pushes beside a state of this size.
-    pub(crate) fn recovers(&self, state_bytes: u64) -> bool {
-        self.shares().is_some_and(|(most, log)| state_bytes <= most && log > LOG_FILE_BYTES)
+    /// Whether compacting the log will free space for `bytes` beside a state of this size. The file that the
+    /// log writes to is never freed.
+    pub(crate) fn recovers(&self, state_bytes: u64, bytes: u64) -> bool {
+        self.shares()
+            .is_some_and(|(most, log)| state_bytes <= most && log > bytes.max(LOG_FILE_BYTES / 2))
     }
 
     /// The free space that pushes must leave untouched.
