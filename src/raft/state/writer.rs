@@ -222,7 +222,7 @@ impl Thread {
     }
 
     /// Waits for a command, or until the next write is due. Unwritten changes and sled's cache take memory,
-    /// so a large deletion or a shortage ends the wait.
+    /// so a large deletion or a shortage ends the wait. So does a lack of disk space, for which pushes wait.
     fn wait(
         &mut self,
         commands: &Receiver<WriterCommand>,
@@ -237,6 +237,7 @@ impl Thread {
                 self.handle_failure(&err);
             }
             let is_due = is_short
+                || self.must_give_way()
                 || start.elapsed() >= interval
                 || self.machine.footprint().groups < largest / 8 * 7;
             if is_due || !matches!(command, Err(RecvTimeoutError::Timeout)) {
@@ -247,6 +248,10 @@ impl Thread {
 
     /// Writes the newly applied changes, or tries to rebuild the database if there is none.
     fn write(&mut self) {
+        if self.must_give_way() {
+            drop(self.machine.take_changes());
+            return self.remove();
+        }
         let Some(db) = &mut self.db else {
             // Discard the changes: a rebuild starts from the entire state.
             drop(self.machine.take_changes());
@@ -260,10 +265,6 @@ impl Thread {
                 drop(dirty);
                 (self.db, self.retry_at) = (None, Instant::now());
                 return self.recreate();
-            }
-            // sled rewrites a small item's neighbours too, at worst the entire state.
-            if !self.has_space(self.machine.state_bytes()) {
-                return self.remove();
             }
             let Some(db) = &mut self.db else { return };
             self.written_index = last_applied.index();
@@ -387,6 +388,11 @@ impl Thread {
                 self.handle_write_error(err);
             }
         }
+    }
+
+    /// Whether the next write may not fit: sled rewrites a small item's neighbours too, at worst the entire state.
+    fn must_give_way(&mut self) -> bool {
+        self.db.is_some() && !self.has_space(self.machine.state_bytes())
     }
 
     /// Whether `bytes` of state, with sled's write amplification, fit on the disk besides the log's reserve.

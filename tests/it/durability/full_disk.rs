@@ -148,23 +148,19 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     let filler = dir.join("filler");
     fill(&filler, 24 * MIB).unwrap();
     let server = Server::start_in(dir, &["--storage.snapshot-entries=300", FLAGS[1]]);
-    eventually(WAIT_TIMEOUT, "the space to be noticed", || {
-        server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 30e6)
-    });
 
     let push = |n: u32| {
         let response = server.send("PUT", "/metrics/job/small", &format!("a {n}\n"));
         assert_eq!(response.status, 200, "{}", response.text());
     };
-    // The state database is dropped first, which frees enough space for a snapshot.
-    push(0);
+    // The state database is dropped first, which frees enough space for a snapshot. It waits for no push.
     eventually(WAIT_TIMEOUT, "the state database to be dropped", || {
         server.metric("quorumgate_state_db_up").filter(|up| *up == 0.0)
     });
     let more = dir.join("more");
     fill(&more, 24 * MIB).unwrap();
     let held_back = "no disk space for a snapshot";
-    (1..200).for_each(push);
+    (0..200).for_each(push);
     server.wait_for_log(held_back);
     (200..400).for_each(push);
     assert_eq!(server.metric("quorumgate_snapshot_last_bytes"), None);
@@ -249,9 +245,6 @@ fn the_state_database_does_not_consume_the_reserve_of_the_log() {
     let filler = dir.join("filler");
     fill(&filler, 24 * MIB).unwrap();
     let server = Server::start_in(dir, FLAGS);
-    eventually(WAIT_TIMEOUT, "the space to be noticed", || {
-        server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 30e6)
-    });
     // Long enough for several flushes of the state database.
     let end = Instant::now() + Duration::from_secs(4);
     for n in 0.. {
