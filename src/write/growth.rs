@@ -37,10 +37,10 @@ pub(super) fn admit(
         growth: after.used() - used,
         update: forecast.update,
     };
-    let fits_into = |total: u64| claim.fits(used, total + step, 3 * step);
-    let fits = fits_into(capacity.estimated())
+    // Updates are exempt from the measured capacity, so half the margin is enough there.
+    let fits = claim.fits(used, capacity.estimated() + step, 3 * step)
         && (claim.update.is_some()
-            || fits_into(capacity.usable())
+            || claim.fits(used, capacity.usable() + step / 2, 3 * step / 2)
             || overdraft.take(claim, step / 2));
     if fits {
         *capacity = after;
@@ -54,8 +54,9 @@ pub(super) fn admit(
 pub(super) struct Overdraft(u64);
 
 impl Overdraft {
+    /// New job names leave half of it.
     fn take(&mut self, Claim { held, growth, .. }: Claim, most: u64) -> bool {
-        let fits = held.is_some_and(|held| self.0 + held + 2 * growth <= most);
+        let fits = self.0 + held.unwrap_or(most / 2) + 2 * growth <= most;
         self.0 += if fits { growth } else { 0 };
         fits
     }
@@ -102,7 +103,7 @@ mod tests {
             (0..10_000).filter(|_| admit(&mut capacity, &mut overdraft, &forecast)).count()
         };
         assert_eq!(admitted_kib(capacity(50, 40), Some(2 << 20)), 0, "a large job");
-        assert_eq!(admitted_kib(capacity(50, 40), None), 0, "new job names");
+        assert_eq!(admitted_kib(capacity(50, 40), None), 639, "new job names");
         assert_eq!(admitted_kib(capacity(100, 40), Some(0)), 0, "beyond the estimate");
         assert_eq!(admitted_kib(capacity(50, 40), Some(0)), 1279);
     }

@@ -110,7 +110,7 @@ proptest::proptest! {
         let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), 0);
         entries.insert(0, Entry { log_id, payload: EntryPayload::Blank });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let [(_dir, _, live), (_other_dir, mut log, mut started)] =
+        let [(_dir, _, live), ((_other_dir, lock), mut log, mut started)] =
             [(); 2].map(|()| runtime.block_on(Stores.build()).unwrap());
         live.writer.stop();
         started.writer.stop();
@@ -119,6 +119,10 @@ proptest::proptest! {
 
         runtime.block_on(log.blocking_append(entries.clone())).unwrap();
         runtime.block_on(log.save_committed(entries.last().map(|it| it.log_id))).unwrap();
+        // Unlike the store that has written them, a new one has no entries in its cache.
+        let identity = lock.identity().unwrap().unwrap();
+        started.log = runtime.block_on(async { LogStore::new(Arc::clone(&log.log), lock, identity) });
+        let mut log = started.log.clone();
         let mut start = openraft::StorageHelper::new(&mut log, &mut started).with_id(1);
         let replayed = measure(|| runtime.block_on(start.get_initial_state()).unwrap()).1.peak;
         assert_eq!(started.machine.view().digest(), live.machine.view().digest());
