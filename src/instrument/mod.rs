@@ -3,3 +3,5 @@
 pub(crate) mod fault_injection;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod peak_memory;
+#[cfg(test)]
+pub(crate) mod testing;

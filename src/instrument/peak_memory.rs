@@ -5,12 +5,17 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::sync::atomic::{AtomicIsize, Ordering::Relaxed};
 
 thread_local! {
     /// Bytes currently allocated. Negative if this thread frees other threads' allocations.
     static ALLOCATED: Cell<isize> = const { Cell::new(0) };
     static PEAK: Cell<isize> = const { Cell::new(0) };
 }
+
+/// The same for all threads. They are counted only while the peak is not negative.
+pub(crate) static ALL_ALLOCATED: AtomicIsize = AtomicIsize::new(0);
+pub(crate) static ALL_PEAK: AtomicIsize = AtomicIsize::new(-1);
 
 struct CountingAllocator;
 
@@ -21,6 +26,9 @@ fn count(bytes: isize) {
     let allocated = ALLOCATED.get() + bytes;
     ALLOCATED.set(allocated);
     PEAK.set(PEAK.get().max(allocated));
+    if ALL_PEAK.load(Relaxed) >= 0 {
+        ALL_PEAK.fetch_max(ALL_ALLOCATED.fetch_add(bytes, Relaxed) + bytes, Relaxed);
+    }
 }
 
 // SAFETY: every call is forwarded unchanged to the system allocator.

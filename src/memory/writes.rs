@@ -69,21 +69,8 @@ pub(crate) fn wait_for_readers(has_readers: impl Fn() -> bool) {
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
-
     use super::*;
-
-    /// The budget is global, so this repeats the current test in a process of its own, unless it has one.
-    fn ran_in_own_process() -> bool {
-        if std::env::args().any(|it| it == "--exact") {
-            return false;
-        }
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        let output =
-            command.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
-        true
-    }
+    use crate::instrument::testing::ran_in_own_process;
 
     #[test]
     fn no_read_starts_while_an_entry_waits_for_readers() {

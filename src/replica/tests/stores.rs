@@ -10,10 +10,10 @@ use proptest::prelude::ProptestConfig;
 use tempfile::TempDir;
 
 use super::{id, push, storage_in};
-use crate::group::change::{Batch, Mutation};
+use crate::group::change::{Batch, Change, Mutation};
 use crate::group::tests::large;
 use crate::group::{GroupStore, StateLimits};
-use crate::instrument::peak_memory::measure;
+use crate::instrument::testing::{peak_of_process, ran_in_own_process};
 use crate::raft::log::store::read_bytes_max;
 use crate::raft::state::pieces::write_all;
 use crate::raft::types::{Entry, TypeConfig};
@@ -88,46 +88,54 @@ async fn large_batches_wait_in_the_log_until_they_are_applied() {
     log.with_batch(entry((4, 0))).await.unwrap_err();
 }
 
-proptest::proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(3) })]
-
-    /// On one thread, whose allocations are counted.
-    #[test]
-    #[ignore = "slow"]
-    fn the_replay_at_a_start_allocates_no_more_than_the_entries_did(
-        recipes in proptest::collection::vec(large::changes(), 12),
-    ) {
+#[test]
+#[ignore = "slow"]
+fn the_replay_at_a_start_allocates_no_more_than_the_entries_did() {
+    if ran_in_own_process() {
+        return;
+    }
+    let config = ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(3) };
+    proptest::proptest!(config, |(recipes in proptest::collection::vec(large::changes(), 12))| {
         // Repeated pushes grow the log, but not the state.
         let repeats = large::large_groups().skip(6).take(1).flat_map(|it| vec![it; 20]);
-        let changes = large::large_groups().chain(repeats).chain(recipes.iter().map(large::Recipe::build));
-        let entry = |(index, change)| {
-            let mutations = vec![Mutation::new(id(index), change)];
-            let batch = Batch::new(UnixNanos(1), StateLimits::default(), mutations);
-            let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), index);
-            Entry { log_id, payload: EntryPayload::Normal(Command::from(batch.encode())) }
-        };
-        let mut entries: Vec<_> = (1..).zip(changes).map(entry).collect();
-        let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), 0);
-        entries.insert(0, Entry { log_id, payload: EntryPayload::Blank });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let [(_dir, _, live), ((_other_dir, lock), mut log, mut started)] =
-            [(); 2].map(|()| runtime.block_on(Stores.build()).unwrap());
-        live.writer.stop();
-        started.writer.stop();
-        let apply = || entries.iter().for_each(|entry| drop(live.machine.apply(entry).unwrap()));
-        let applied = measure(apply).1.peak;
-
-        runtime.block_on(log.blocking_append(entries.clone())).unwrap();
-        runtime.block_on(log.save_committed(entries.last().map(|it| it.log_id))).unwrap();
-        // Unlike the store that has written them, a new one has no entries in its cache.
-        let identity = lock.identity().unwrap().unwrap();
-        started.log = runtime.block_on(async { LogStore::new(Arc::clone(&log.log), lock, identity) });
-        let mut log = started.log.clone();
-        let mut start = openraft::StorageHelper::new(&mut log, &mut started).with_id(1);
-        let replayed = measure(|| runtime.block_on(start.get_initial_state()).unwrap()).1.peak;
-        assert_eq!(started.machine.view().digest(), live.machine.view().digest());
+        let changes = large::large_groups().chain(repeats);
+        let [applied, replayed] = peaks(changes.chain(recipes.iter().map(large::Recipe::build)));
         assert!(replayed <= applied + 2 * read_bytes_max(), "{replayed} > {applied}");
-    }
+    });
+}
+
+/// The peak memory of applying each change as it arrives, and that of replaying them from the disk.
+fn peaks(changes: impl Iterator<Item = Change>) -> [usize; 2] {
+    let at = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
+    let entry = |(index, change)| {
+        let mutations = vec![Mutation::new(id(index), change)];
+        let batch = Batch::new(UnixNanos(1), StateLimits::default(), mutations);
+        Entry { log_id: at(index), payload: EntryPayload::Normal(Command::from(batch.encode())) }
+    };
+    let blank = Entry { log_id: at(0), payload: EntryPayload::Blank };
+    let entries: Vec<_> = [blank].into_iter().chain((1..).zip(changes).map(entry)).collect();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let ((dir, lock), mut log, live) = runtime.block_on(Stores.build()).unwrap();
+    live.writer.stop();
+    let applied = peak_of_process(|| {
+        for entry in &entries {
+            live.machine.apply(entry).unwrap();
+        }
+    });
+    runtime.block_on(log.blocking_append(entries.clone())).unwrap();
+    let digest = live.machine.view().digest();
+    drop((log, live));
+
+    let (_context, identity) = (runtime.enter(), lock.identity().unwrap().unwrap());
+    let recovered = Recovered::open(lock, identity, &storage_in(&dir), &Metrics::new()).unwrap();
+    let mut started = recovered.state_store();
+    started.writer.stop();
+    let mut log = started.log.clone();
+    runtime.block_on(log.save_committed(entries.last().map(|it| it.log_id))).unwrap();
+    let mut start = openraft::StorageHelper::new(&mut log, &mut started).with_id(1);
+    let replayed = peak_of_process(|| drop(runtime.block_on(start.get_initial_state()).unwrap()));
+    assert_eq!(started.machine.view().digest(), digest);
+    [applied, replayed]
 }
 
 /// openraft applies the log up to the commit hint, so the hint is valid only if that entry exists.
