@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::capacity::Capacities;
+use super::growth::step;
 use super::proposer::Proposer;
 use super::time::AgreedTime;
 use crate::group::change::Change;
@@ -51,10 +52,12 @@ pub(crate) async fn run(time: AgreedTime, capacities: Capacities, proposer: Prop
     }
 }
 
-/// How full the memory is, if this replica leads, and baselines take more than an eighth of it.
+/// How full the memory is, if this replica leads, and baselines take more than an eighth of it. It counts a
+/// part of the margin, so that writers are forgotten before their job is stopped even under a small limit.
 fn percent_full(capacities: &Capacities) -> Option<u64> {
     let capacity = capacities.raft.leader().is_local().then(|| capacities.smallest())?;
-    (capacity.state.writers > capacity.total() / 8).then(|| capacity.percent())
+    (capacity.state.writers > capacity.total() / 8)
+        .then(|| (capacity.used() + step(&capacity)) * 100 / capacity.total())
 }
 
 /// The change that frees baselines, if memory is short. Writers that are probably gone go before the alert
