@@ -49,6 +49,11 @@ impl Cpu {
         pids.iter().copied().map(Cpu::read).reduce(add).unwrap()
     }
 
+    /// CPU seconds used since the process started.
+    pub(crate) fn total(self) -> f64 {
+        self.fine.max(self.coarse)
+    }
+
     /// CPU seconds used since `earlier`.
     pub(crate) fn since(self, earlier: Cpu) -> f64 {
         (self.fine - earlier.fine).max(self.coarse - earlier.coarse - self.error).max(0.0)

@@ -8,6 +8,7 @@
 //! - `--only=ingest,scrapes,memory,restart,many,additions,cumulative,baselines,turnover,shards,tokens`
 //!   selects parts with targets, and `--only=otlp,pushes,durable,tls,misbehaving` others.
 //!   `--rows=TEXT` selects rows. `--only=targets` runs what the table of targets needs.
+//! - `--only=growth` times every operation on up to 1,000,000 groups. It runs only if it is named.
 //! - `--groups=200000` sets the size of the part `many`.
 //! - `QUORUMGATE_BIN` selects the binary, and `--base=PATH` the earlier build.
 
@@ -26,6 +27,7 @@ mod additions;
 mod baselines;
 mod client;
 mod durable;
+mod growth;
 mod ingest;
 mod many_groups;
 mod memory;
@@ -61,7 +63,7 @@ mod support;
 
 use common::payload::Body;
 use common::table::{Cell, Table, report};
-use common::{Effort, bench_dir, is_selected, only_targets};
+use common::{Effort, bench_dir, is_named, is_selected, only_targets};
 use process::find_pushgateway;
 use servers::machine;
 use servers::targets::Targets;
@@ -119,6 +121,9 @@ async fn measure(effort: Effort) -> Vec<Table> {
     }
     if starts("tokens", true) {
         tables.push(tokens::measure(effort, &mut targets).await);
+    }
+    if is_named("growth") {
+        tables.push(growth::measure(effort, &mut targets).await);
     }
     if starts("otlp", false) {
         tables.push(otlp::measure(effort).await);

@@ -32,7 +32,7 @@ const WRITE_PAUSE_SECONDS: u64 = 61;
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The instance names look random, so new groups are scattered among the stored ones.
-fn path(group: usize) -> String {
+pub(crate) fn path(group: usize) -> String {
     let mixed = (group as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let instance = (mixed ^ mixed >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 16;
     format!("/metrics/job/job-{:02}/instance/host-{instance:012x}", group % JOBS)
