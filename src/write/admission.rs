@@ -131,8 +131,8 @@ pub(super) fn delay_large_jobs(
     let (view, small) = (raft.machine.view(), step(&capacities.smallest()));
     for (PendingChange { mutation: Mutation { change, .. }, .. }, verdict) in zip(waiting, verdicts)
     {
-        let job = change.families().and_then(|_| change.key()).and_then(|key| view.job(key.job()));
-        if job.is_some_and(|it| it.bytes > small) {
+        let key = change.families().and_then(|_| change.key());
+        if key.is_some_and(|key| view.is_large(key.job(), small)) {
             *verdict = Verdict::busy(READING);
         }
     }

@@ -51,7 +51,7 @@ pub(crate) use rule::Rule;
 pub(crate) use schedule::millis;
 pub(crate) use schedule::{Deadlines, Expected, Schedule};
 pub(crate) use shape::{Shape, is_value_of};
-pub(crate) use share::{Claim, Shared, Update, crowd_of};
+pub(crate) use share::{Claim, Crowd, Shared, Update};
 pub(crate) use shareable_vec::ShareableVec;
 pub(crate) use stored::Group;
 pub(crate) use stored::{GroupFamily, Slot, family_bytes};

@@ -38,18 +38,43 @@ pub(crate) enum Update {
     Labels,
 }
 
-/// How the names of a *crowd* start, if this name has a run id: a word of digits, or with two of them. The
-/// jobs of a crowd count as one job.
-pub(crate) fn crowd_of(job: &str) -> Option<&str> {
-    let is_separator = |it: char| !it.is_ascii_alphanumeric();
-    let is_id = |word: &str| {
-        let digits = word.bytes().filter(u8::is_ascii_digit).count();
-        digits >= word.len().clamp(1, 2)
-    };
-    match job.split(is_separator).enumerate().find(|(_, word)| is_id(word))? {
-        (0, id) if id.len() >= 8 && id.bytes().all(|it| it.is_ascii_hexdigit()) => Some(""),
-        (0, id) => id.split(|it: char| it.is_ascii_digit()).next(),
-        _ => job.split_inclusive(is_separator).next(),
+/// Job names that may come from one script. A crowd that fills a limit counts as one job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Crowd<'j> {
+    /// How all of its names start.
+    pub(crate) prefix: &'j str,
+    /// Whether they have an evident run id. That keeps `ci-main` out of the crowd of `ci-4711`.
+    pub(crate) has_id: bool,
+    /// The length of names that have only one word and no id, or else 0.
+    pub(crate) length: usize,
+}
+
+impl Crowd<'_> {
+    /// More names than people choose. So many are a crowd however little they hold.
+    pub(crate) const MANY: usize = 1024;
+
+    /// An id is a word of digits, one with two digits, or one without vowels, like the suffix of a pod.
+    pub(crate) fn of(job: &str) -> Crowd<'_> {
+        let is_separator = |it: char| !it.is_ascii_alphanumeric();
+        let is_id = |word: &str| {
+            let digits = word.bytes().filter(u8::is_ascii_digit).count();
+            let is_suffix =
+                word.len() >= 5 && !word.bytes().any(|it| b"aeiouy".contains(&(it | 32)));
+            digits >= word.len().clamp(1, 2) || is_suffix
+        };
+        let id = job.split(is_separator).enumerate().find(|(_, word)| is_id(word));
+        let prefix = match id {
+            Some((0, id)) if id.len() >= 8 && id.bytes().all(|it| it.is_ascii_hexdigit()) => None,
+            Some((0, id)) => id.split_once(|it: char| it.is_ascii_digit()).map(|it| it.0),
+            _ => job.split_inclusive(is_separator).next().filter(|it| it.len() < job.len()),
+        };
+        let length = if id.is_none() && prefix.is_none() { job.len() } else { 0 };
+        Crowd { prefix: prefix.unwrap_or(""), has_id: id.is_some(), length }
+    }
+
+    /// Fewer names without an id are more likely the jobs of one team.
+    pub(crate) fn names_min(self) -> usize {
+        if self.has_id { 1 } else { 16 }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{JobUsage, View};
-use crate::group::model::{Group, Shared, crowd_of};
+use crate::group::model::{Crowd, Group, Shared};
 
 /// One job, or several whose names start with `name`.
 #[derive(Debug, PartialEq, Eq)]
@@ -15,8 +15,13 @@ pub(crate) struct Filler<'v> {
 }
 
 impl View {
-    /// The largest job, or a crowd that is larger even without its largest job. If those have less than a
-    /// tenth, ids may lack digits, so any jobs with the same first word are a crowd.
+    /// Whether this job has more than `bytes`, or belongs to a crowd that fills the store.
+    pub(crate) fn is_large(&self, job: &str, bytes: u64) -> bool {
+        let held = || self.jobs.held(job, Shared::Memory, self.totals.state_bytes, None);
+        self.job(job).is_some() && held().is_none_or(|it| it > bytes)
+    }
+
+    /// The largest job, or a crowd that is larger even without its largest job.
     ///
     /// `reserved_percent` of the use is kept free for the largest push, and counts for its job.
     pub(crate) fn filler(&self, limit: Shared, reserved_percent: u64) -> Option<Filler<'_>> {
@@ -33,21 +38,14 @@ impl View {
         };
         let largest = self.jobs().max_by_key(|job| held(job))?;
         let mut found = (largest.job(), 1, held(largest));
-        let rules: [fn(&str) -> Option<&str>; 2] =
-            [crowd_of, |job| job.split_inclusive(|it: char| !it.is_ascii_alphanumeric()).next()];
-        for rule in rules {
-            let mut crowds = BTreeMap::new();
-            for (name, job) in self.jobs().filter_map(|job| Some((rule(job.job())?, job))) {
-                let (jobs, sum, most) = crowds.entry(name).or_insert((0, 0, 0));
-                (*jobs, *sum, *most) = (*jobs + 1, *sum + held(job), held(job).max(*most));
-            }
-            for (name, (jobs, sum, most)) in crowds {
-                if sum - most > found.2 {
-                    found = (name, jobs, sum);
-                }
-            }
-            if found.2 >= total / 10 {
-                break;
+        let mut crowds = BTreeMap::new();
+        for job in self.jobs() {
+            let (jobs, sum, most) = crowds.entry(Crowd::of(job.job())).or_insert((0, 0, 0));
+            (*jobs, *sum, *most) = (*jobs + 1, *sum + held(job), held(job).max(*most));
+        }
+        for (crowd, (jobs, sum, most)) in crowds {
+            if jobs >= crowd.names_min() as u64 && sum - most > found.2 {
+                found = (crowd.prefix, jobs, sum);
             }
         }
         let (name, jobs, held) = found;

@@ -105,6 +105,7 @@ impl GroupStore {
             writers: writer_memory,
             groups: memory
                 + writer_memory
+                + self.writer_queue.memory()
                 + jobs
                 + self.group_memory.bytes
                 + self.shapes.memory

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry, Keyed};
-use crate::group::model::{Group, GroupingKey, Shared, Update, crowd_of};
+use crate::group::model::{Crowd, Group, GroupingKey, Shared, Update};
 
 /// Average number of jobs per chunk.
 const CHUNK_JOBS: u32 = 16;
@@ -33,8 +33,8 @@ pub(crate) struct JobUsage {
 }
 
 impl Chunked<JobUsage> {
-    /// See [`crate::group::Claim::held`]. A crowd fills a limit if it has a third of the `total`, or very
-    /// many names. A job that is large by itself, or only updates its series, counts alone.
+    /// See [`crate::group::Claim::held`]. A crowd fills a limit if it has very many names, or a third of the
+    /// `total`; half without ids. A job that is large by itself, or only updates its series, counts alone.
     pub(crate) fn held(
         &self,
         job: &str,
@@ -42,17 +42,17 @@ impl Chunked<JobUsage> {
         total: u64,
         update: Option<Update>,
     ) -> Option<u64> {
-        const NAMES_MAX: usize = 1024;
         let own = self.get(job)?.of(limit);
-        let fills = |crowd: &str| {
-            let near = self.iter_from(|it| it.job() < crowd).take(2 * NAMES_MAX);
-            let members = near.take_while(|it| it.job().starts_with(crowd));
-            let members = members.filter(|it| crowd_of(it.job()) == Some(crowd));
+        let fills = |crowd: Crowd<'_>| {
+            let near = self.iter_from(|it| it.job() < crowd.prefix).take(2 * Crowd::MANY);
+            let members = near.take_while(|it| it.job().starts_with(crowd.prefix));
+            let members = members.filter(|it| Crowd::of(it.job()) == crowd);
             let (names, sum) =
                 members.fold((0, 0), |(names, sum), it| (names + 1, sum + it.of(limit)));
-            names >= NAMES_MAX || sum > total / 3
+            let share = total / if crowd.has_id { 3 } else { 2 };
+            names >= Crowd::MANY || names >= crowd.names_min() && sum > share
         };
-        (update.is_some() || own > total / 24 || !crowd_of(job).is_some_and(fills)).then_some(own)
+        (update.is_some() || own > total / 24 || !fills(Crowd::of(job))).then_some(own)
     }
 }
 

@@ -11,7 +11,7 @@ use prost::encoding::{WireType, encode_key};
 use super::group_items::item_key;
 use super::groups::GroupMemory;
 use crate::exposition::wire::{Fields, put_delimited};
-use crate::group::model::{Baseline, BatchFormat, Group, GroupingKey, Writer, WriterId, crowd_of};
+use crate::group::model::{Baseline, BatchFormat, Crowd, Group, GroupingKey, Writer, WriterId};
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
@@ -26,14 +26,29 @@ type Rank = (Reverse<u64>, Idle);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Holder {
     baselines: u64,
+    /// Only counted for a crowd.
+    jobs: usize,
     largest: BTreeSet<Rank>,
     /// The longest idle writer of each group.
     idle: BTreeSet<Idle>,
 }
 
 impl Holder {
-    fn rank(&self) -> Option<Rank> {
-        Some((Reverse(self.baselines), self.largest.first()?.1.clone()))
+    fn rank(&self, jobs_min: usize) -> Option<Rank> {
+        let (_, first) = self.largest.first().filter(|_| self.jobs >= jobs_min)?;
+        Some((Reverse(self.baselines), first.clone()))
+    }
+
+    fn set(&mut self, group @ (Reverse(count), first): &Rank, is_ranked: bool) {
+        if is_ranked {
+            self.baselines += count;
+            self.idle.insert(first.clone());
+            self.largest.insert(group.clone());
+        } else {
+            self.baselines -= count;
+            self.idle.remove(first);
+            self.largest.remove(group);
+        }
     }
 }
 
@@ -45,24 +60,16 @@ struct Ranking {
 }
 
 impl Ranking {
-    /// Adds a group to the holder `name`, or removes it.
-    fn set(&mut self, name: &str, group @ (Reverse(count), first): &Rank, is_ranked: bool) {
+    /// Changes the holder `name`, which has a rank from `jobs_min` on.
+    fn update(&mut self, name: &str, jobs_min: usize, change: impl FnOnce(&mut Holder)) {
         let (name, mut holder) =
             self.by_name.remove_entry(name).unwrap_or_else(|| (name.into(), Holder::default()));
-        if let Some(before) = holder.rank() {
+        if let Some(before) = holder.rank(jobs_min) {
             self.ranks.remove(&before);
         }
-        if is_ranked {
-            holder.baselines += count;
-            holder.idle.insert(first.clone());
-            holder.largest.insert(group.clone());
-        } else {
-            holder.baselines -= count;
-            holder.idle.remove(first);
-            holder.largest.remove(group);
-        }
-        if let Some(after) = holder.rank() {
-            self.ranks.insert(after);
+        change(&mut holder);
+        self.ranks.extend(holder.rank(jobs_min));
+        if !holder.idle.is_empty() {
             self.by_name.insert(name, holder);
         }
     }
@@ -88,7 +95,7 @@ pub(crate) struct WriterQueue {
     /// The first and the last writer of each group.
     ends: BTreeSet<Idle>,
     jobs: Ranking,
-    /// By [`crowd_of`].
+    /// By [`crowd_name`].
     crowds: Ranking,
     baselines: u64,
     /// By [`Writer::work`].
@@ -116,10 +123,12 @@ impl WriterQueue {
         let Some([first, last]) = self.ends_of(group) else { return };
         let count = group.baseline_count();
         let rank = (Reverse(count), first.clone());
-        self.jobs.set(group.key.job(), &rank, is_ranked);
-        if let Some(crowd) = crowd_of(group.key.job()) {
-            self.crowds.set(crowd, &rank, is_ranked);
-        }
+        let (crowd, jobs_before) = (Crowd::of(group.key.job()), self.jobs.by_name.len());
+        self.jobs.update(group.key.job(), 0, |job| job.set(&rank, is_ranked));
+        self.crowds.update(&crowd_name(crowd), crowd.names_min(), |crowd| {
+            crowd.set(&rank, is_ranked);
+            crowd.jobs = crowd.jobs + self.jobs.by_name.len() - jobs_before;
+        });
         if is_ranked {
             self.baselines += count;
             self.ends.extend([first, last]);
@@ -148,13 +157,17 @@ impl WriterQueue {
         self.jobs.by_name.get(self.jobs.first_job()?)
     }
 
-    /// From format 7 on: the largest crowd, if it is larger than the largest job even without that job. If
-    /// that job has pushed last, it may be the cause of the growth, and a sixteenth of all baselines is enough.
+    /// From format 7 on: the largest crowd, if it is larger than the largest job even without that job. But
+    /// the crowd may be a fleet, and that job the cause of the growth: if it has pushed last, has over a
+    /// sixteenth of all baselines, and would lose at most a quarter of its own.
     fn filling_crowd(&self, format: BatchFormat) -> Option<&Holder> {
-        let (name, job) = (crowd_of(self.crowds.first_job()?)?, self.jobs.first_job()?);
-        let (crowd, own) = (self.crowds.by_name.get(name)?, self.largest_job()?.baselines);
-        let others = crowd.baselines - if crowd_of(job) == Some(name) { own } else { 0 };
-        let is_cause = job == self.last()?.key.job() && own > self.baselines / 16;
+        let (name, job) = (Crowd::of(self.crowds.first_job()?), self.jobs.first_job()?);
+        let crowd = self.crowds.by_name.get(&*crowd_name(name))?;
+        let (Reverse(own), Idle(first)) = self.jobs.ranks.first()?;
+        let (own, loss) = (*own, first.baselines().len() as u64);
+        let others = crowd.baselines - if Crowd::of(job) == name { own } else { 0 };
+        let is_cause =
+            job == self.last()?.key.job() && own > self.baselines / 16 && loss <= own / 4;
         (format >= BatchFormat::V7 && others > own && !is_cause).then_some(crowd)
     }
 
@@ -168,12 +181,17 @@ impl WriterQueue {
     /// The writer to forget next: the longest idle one of a [crowd](Self::filling_crowd), or else that of the
     /// largest group of the largest job. So that exited writers cannot displace a live group, the longest
     /// idle one of that job takes precedence if it is less [active](Activity). So does the longest idle of
-    /// all, unless that job has over a quarter of all baselines.
+    /// all, unless that job has over a quarter of all baselines. From format 7 on, that writer also stands in
+    /// for a crowd if the growth comes from one of very many jobs, whose names may have nothing in common.
     pub(crate) fn next_to_evict(&self, format: BatchFormat) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
-        let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
         let of_job = [job.largest.first().map(|it| &it.1), job.idle.first()];
         let of_all = self.ends.first().filter(|_| job.baselines <= self.baselines / 4);
+        let is_one_of_many = format >= BatchFormat::V7
+            && self.jobs.by_name.len() >= Crowd::MANY
+            && self.jobs.first_job()? != self.last()?.key.job();
+        let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
+        let of_crowd = of_crowd.or(of_all.filter(|_| is_one_of_many));
         let candidates = [of_crowd].into_iter().chain(of_job).chain([of_all]).flatten();
         candidates.map(|it| &it.0).min_by_key(|it| self.activity(it))
     }
@@ -194,9 +212,18 @@ impl WriterQueue {
         self.ends.last().map(|it| &it.0)
     }
 
+    /// The memory of the holders. Each has two tree nodes, however few groups it has.
+    pub(super) fn memory(&self) -> u64 {
+        (self.jobs.by_name.len() + self.crowds.by_name.len()) as u64 * 520
+    }
+
     pub(super) fn largest_work(&self) -> u64 {
         self.large.last().map_or(0, |(work, _)| *work)
     }
+}
+
+fn crowd_name(Crowd { prefix, has_id, length }: Crowd<'_>) -> String {
+    format!("{}{length} {prefix}", u8::from(has_id))
 }
 
 /// A writer, ordered by the time of its last push, but first by its group if `BY_GROUP`.

@@ -8,6 +8,7 @@ use prost::Message as _;
 
 use super::additions::{add, set};
 use super::generate::batches;
+use super::shared_limits::spell;
 use super::writers::{counters, histogram, sum, sum_within};
 use super::*;
 use crate::group::change::WriterLimits;
@@ -24,7 +25,7 @@ fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
 fn the_estimate_follows_the_allocations() {
     let long = "x".repeat(3000);
     let path = |n| format!("j/i={n}");
-    let shapes: [(&str, &dyn Fn(u8) -> Change); 9] = [
+    let shapes: [(&str, &dyn Fn(u8) -> Change); 11] = [
         ("small", &|n| put(&path(n), &lines(5, |i| format!("m{i} 1\n")))),
         ("names", &|n| put(&path(n), &lines(20, |i| format!("m{n}_{i} 1\n")))),
         ("labels", &|n| put(&path(n), &format!("m{{a=\"{n}{long}\"}} 1\n"))),
@@ -34,6 +35,10 @@ fn the_estimate_follows_the_allocations() {
         ("histograms", &|n| put(&path(n), &histogram(&[(1, 1), (2, 2), (3, 3)], 3))),
         ("additions", &|n| add(&path(n), &counters(0..70, 1))),
         ("writers", &|n| sum("j", n, &counters(0..50, 1))),
+        ("jobs", &|n| put(&format!("j{n}"), "m 1\n")),
+        ("writing jobs", &|n| {
+            sum(&format!("{}-a", spell(n.into(), "aeiou", 4)), 1, &counters(0..1, 1))
+        }),
     ];
     for (name, change) in shapes {
         let mut fixture = Fixture::new();

@@ -3,9 +3,9 @@
 use proptest::prelude::*;
 
 use super::additions::{add, numbered};
-use super::writers::{counters, sum};
+use super::writers::{counters, sum, sum_within};
 use super::*;
-use crate::group::{Filler, Shared};
+use crate::group::{Filler, Shared, WriterLimits};
 
 /// A way in which a job grows with each push.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,10 +16,42 @@ enum Growth {
     Writers,
     Buckets,
     LabelLength,
-    JobNames,
+    JobNames(Names),
     /// Each new name pushes again a few runs later.
-    JobNamesTwice,
+    JobNamesTwice(Names),
     RejectedGroups,
+}
+
+/// How a script names the job of each run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Names {
+    Digits,
+    PodSuffix,
+    Letters,
+    Words,
+    OneWord,
+}
+
+const NAMES: [Names; 5] =
+    [Names::Digits, Names::PodSuffix, Names::Letters, Names::Words, Names::OneWord];
+
+pub(super) fn spell(n: usize, alphabet: &str, length: u32) -> String {
+    let letter = |at| alphabet.as_bytes()[n / alphabet.len().pow(at) % alphabet.len()];
+    (0..length).map(|at| char::from(letter(at))).collect()
+}
+
+impl Names {
+    fn of(self, n: usize) -> String {
+        match self {
+            Names::Digits => format!("runaway-{:x}-{n}", n * 7919),
+            Names::PodSuffix => {
+                format!("runaway-{}", spell(n * 7919, "bcdfghjklmnpqrstvwxz2456789", 5))
+            }
+            Names::Letters => format!("runaway-{}", spell(n, "abeiou", 7)),
+            Names::Words => format!("runaway-fix{}-{}", "e".repeat(n % 9), spell(n, "aeiou", 7)),
+            Names::OneWord => spell(n, "abeiou", 9),
+        }
+    }
 }
 
 impl Growth {
@@ -38,8 +70,8 @@ impl Growth {
             Growth::LabelLength => {
                 put("runaway", &format!("m{{a=\"{}\"}} 1\n", "x".repeat((n + step) * 300)))
             }
-            Growth::JobNames | Growth::JobNamesTwice => {
-                put(&format!("runaway-{:x}-{n}", n * 7919), &numbered(0..step))
+            Growth::JobNames(names) | Growth::JobNamesTwice(names) => {
+                put(&names.of(n), &numbered(0..step))
             }
             Growth::RejectedGroups => put(&group, "# TYPE small counter\nsmall 1\n"),
         }
@@ -69,23 +101,13 @@ fn only(limit: Shared) -> StateLimits {
 
 fn runaways() -> impl Strategy<Value = (Growth, Shared)> {
     use Growth::*;
-    let all = [
-        Groups,
-        Series,
-        AddedSeries,
-        Writers,
-        Buckets,
-        LabelLength,
-        JobNames,
-        JobNamesTwice,
-        RejectedGroups,
-    ];
-    prop::sample::select(all.to_vec())
+    let alone = [Groups, Series, AddedSeries, Writers, Buckets, LabelLength, RejectedGroups];
+    prop::sample::select([&alone[..], &NAMES.map(JobNames), &NAMES.map(JobNamesTwice)].concat())
         .prop_flat_map(|it| (Just(it), prop::sample::select(it.fills())))
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
     fn a_small_job_gets_every_push_through((growth, limit) in runaways(), step in 3_usize..30) {
@@ -104,7 +126,7 @@ proptest! {
                 n += step;
             }
         }
-        if growth == Growth::JobNamesTwice {
+        if matches!(growth, Growth::JobNamesTwice(_)) {
             let names: Vec<_> = fixture.store.view().jobs().map(|it| it.job().to_owned()).collect();
             for name in names.iter().filter(|it| *it != "small") {
                 fixture.apply_within(put(&format!("{name}/stage=2"), ""), limits);
@@ -112,15 +134,63 @@ proptest! {
         }
         let (view, (_, max)) = (fixture.store.view(), limits.list().next().unwrap());
         prop_assert!((90..=99).contains(&(view.totals.of(limit) * 100 / max)));
-        let is_crowd = matches!(growth, Growth::JobNames | Growth::JobNamesTwice);
-        prop_assert_eq!(view.filler(limit, 0).unwrap().name, if is_crowd { "runaway-" } else { "runaway" });
+        let filler = match growth {
+            Growth::JobNames(Names::OneWord) | Growth::JobNamesTwice(Names::OneWord) => "",
+            Growth::JobNames(_) | Growth::JobNamesTwice(_) => "runaway-",
+            _ => "runaway",
+        };
+        prop_assert_eq!(view.filler(limit, 0).unwrap().name, filler);
 
         let mut apply = |change| fixture.apply_within(change, limits);
-        if !is_crowd {
+        if filler == "runaway" {
             prop_assert_eq!(apply(put("new", "new 1\n")), Outcome::Applied);
         }
         prop_assert_eq!(apply(post("small", "more 1\n")), Outcome::Applied);
         prop_assert_eq!(apply(put("small/i=2", "")), Outcome::Applied);
+    }
+
+    #[test]
+    fn other_jobs_keep_their_baselines(
+        names in prop::option::of(prop::sample::select(&NAMES[..])),
+        has_groups: bool,
+        step in 2_usize..6,
+        own in 1_usize..25,
+    ) {
+        let limits = WriterLimits { baselines: 150, ..WriterLimits::default() };
+        let push = |path: &str, writer, series, value| {
+            sum_within(path, writer, &counters(0..series, value), limits)
+        };
+        // Only an evident id tells a crowd from a job with the same first word.
+        let has_id = matches!(names, None | Some(Names::Digits | Names::PodSuffix));
+        let others = ["billing", if has_id { "runaway-main" } else { "team-a" }];
+        let mut fixture = Fixture::with(others.map(|job| push(job, 1, own, 1)));
+        for n in 0..200 / step {
+            let (path, writer) = match names {
+                Some(names) => (names.of(n), 1),
+                None if has_groups => (format!("runaway/run={n}"), 1),
+                None => ("runaway".to_owned(), u8::try_from(n).unwrap()),
+            };
+            prop_assert_eq!(fixture.apply(push(&path, writer, step, 1)), Outcome::Applied);
+        }
+        prop_assert!(fixture.store.totals.baselines <= 150);
+        for job in others {
+            // A second process of the job starts, and takes room from the runaway as well.
+            fixture.apply(push(job, 2, 3, 1));
+            prop_assert!(!fixture.step(push(job, 1, own, 2)).contains("Uncounted"), "{}", job);
+        }
+    }
+}
+
+#[test]
+fn unrelated_job_names_do_not_displace_a_job_that_keeps_pushing() {
+    let limits = WriterLimits { baselines: 1200, ..WriterLimits::default() };
+    let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);
+    let mut fixture = Fixture::with([push("billing", 50, 1)]);
+    for n in 0..2000 {
+        fixture.apply(push(&format!("{}_bell", spell(n, "aeiou", 5)), 1, 1));
+        if n % 500 == 499 {
+            assert!(!fixture.step(push("billing", 50, n as u64)).contains("Uncounted"), "{n}");
+        }
     }
 }
 
@@ -157,7 +227,8 @@ fn the_filler_is_one_job_or_a_crowd() {
         (with("shard-99", 68, crowd(|n| format!("shard-{n}"))), "shard-99", 1, 68),
         (with("web01", 18, crowd(|n| format!("build1799{n:02}"))), "build", 30, 60),
         (crowd(|n| format!("{:08x}-deploy", n * 99_999_937)), "", 30, 93),
-        (crowd(|n| format!("ci-{}", "x".repeat(n))), "ci-", 30, 93),
+        (crowd(|n| format!("ci-a{}", "x".repeat(n))), "ci-", 30, 93),
+        (["a", "b", "c"].map(|it| (format!("team-{it}"), 6)).to_vec(), "team-c", 1, 30),
         (crowd(|n| format!("é{n}")), "é", 30, 93),
     ] {
         let groups = jobs.iter().map(|(job, groups)| (job.as_str(), *groups)).chain([("other", 2)]);

@@ -76,13 +76,24 @@ fn a_stalled_reader_cannot_keep_a_second_state() {
 #[test]
 #[ignore = "slow"]
 fn a_long_scrape_delays_the_large_job_that_would_fill_the_memory_meanwhile() {
+    scrape_slowly_beside("runaway/run/");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_long_scrape_delays_a_crowd_like_a_large_job() {
+    scrape_slowly_beside("runaway-");
+}
+
+fn scrape_slowly_beside(start: &str) {
     let server = Server::start(&[PROMISED]);
-    let runs = fill(&server);
+    server.send("PUT", "/metrics/job/small", "").ok_text();
+    let runs = fill_under(&server, start);
     let mut reader = TcpStream::connect(server.addr()).unwrap();
     reader.write_all(&http::request("GET", "/metrics", &[("Connection", "close")], b"")).unwrap();
     assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
     let repeat = || {
-        let path = |run| format!("/metrics/job/runaway/run/{run}");
+        let path = |run| format!("/metrics/job/{start}{run}");
         (0..runs).map(|run| server.send("PUT", &path(run), &body(runs + run)).status).collect()
     };
     within(128, &[&server], || {
@@ -211,6 +222,22 @@ fn a_single_replica_takes_the_largest_push_of_0_4_0() {
     let body: String = (0..9000).map(|n| format!("m{{id=\"{n:01000}\"}} 1\n")).collect();
     within(128, &[&server], || {
         [(); 2].map(|()| server.send("PUT", "/metrics/job/a", &body).ok_text())
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn expiry_empties_a_full_store() {
+    let server = Server::start(&[PROMISED, "--ttl.default=60s"]);
+    within(128, &[&server], || {
+        let runs = fill(&server);
+        let is_empty = || !server.get("/api/v1/groups").contains("runaway");
+        crate::support::wait_for(Duration::from_secs(90), "the expiry", || {
+            is_empty().then_some(())
+        });
+        for run in runs..runs + runs * 3 / 4 {
+            push_run(&server, run).ok_text();
+        }
     });
 }
 
