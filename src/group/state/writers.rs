@@ -191,7 +191,7 @@ impl WriterQueue {
             && self.jobs.by_name.len() >= Crowd::MANY
             && self.jobs.first_job()? != self.last()?.key.job();
         let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
-        let of_crowd = of_crowd.or(of_all.filter(|_| is_one_of_many));
+        let of_crowd = of_crowd.or_else(|| of_all.filter(|_| is_one_of_many));
         let candidates = [of_crowd].into_iter().chain(of_job).chain([of_all]).flatten();
         candidates.map(|it| &it.0).min_by_key(|it| self.activity(it))
     }
