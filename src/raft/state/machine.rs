@@ -4,7 +4,7 @@
 //! the state before it.
 
 use std::io;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use openraft::EntryPayload;
@@ -41,6 +41,8 @@ pub(crate) struct Machine {
     /// Publishes the applied index.
     applied: watch::Sender<Option<u64>>,
     summary: Mutex<Summary>,
+    /// How long it took to apply the changes that the state database lacks.
+    unwritten: Mutex<Duration>,
     metrics: telemetry::Metrics,
 }
 
@@ -155,6 +157,7 @@ impl Machine {
             summary: Mutex::new(Summary::measure(&store)),
             state: Mutex::new(State::new(store, last_applied)),
             store_lent: Mutex::default(),
+            unwritten: Mutex::default(),
             rehash: Rehash::default(),
             metrics,
         }
@@ -212,7 +215,9 @@ impl Machine {
         fault_injection::at(FailPoint::ApplyBefore)?;
         let reply = if let EntryPayload::Normal(command) = &entry.payload {
             let reply = self.apply_batch(entry.log_id, &command.0)?;
-            self.metrics.observe_apply(started.elapsed());
+            let elapsed = started.elapsed();
+            self.metrics.observe_apply(elapsed);
+            *self.unwritten.lock() += elapsed;
             reply
         } else {
             let mut state = self.lock();
@@ -375,9 +380,15 @@ impl Machine {
             .then(|| (state.store.view(), state.last_applied.clone()))
     }
 
+    /// About how long a restart after a crash would replay the log.
+    pub(super) fn replay_time(&self) -> Duration {
+        *self.unwritten.lock()
+    }
+
     /// Takes the changes that the state database lacks. They are encoded later, while applying continues.
     pub(super) fn take_changes(&self) -> Option<(Dirty, LastApplied)> {
         let _guard = self.store_lent.lock();
+        *self.unwritten.lock() = Duration::ZERO;
         let mut state = self.lock();
         Some((state.store.get_mut()?.take_dirty(), state.last_applied.clone()))
     }

@@ -9,6 +9,7 @@ pub(crate) mod export;
 pub(crate) mod history;
 pub(crate) mod last_applied;
 pub(crate) mod machine;
+mod pacing;
 pub(crate) mod pieces;
 mod rehash;
 mod room;

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::machine::Machine;
+use super::pacing::{INTERVAL_MIN, is_write_due};
 use super::pieces::{PIECE_BYTES, WriteError, write_all, write_changes};
 use super::snapshots::Snapshots;
 use crate::instrument::fault_injection::{self, Bug};
@@ -22,12 +23,6 @@ use crate::raft::error::Error;
 use crate::storage::{DataDir, StateDb};
 use crate::{memory, storage};
 
-/// How long changes are collected before they are written: at least, and at most.
-const INTERVAL_MIN: Duration = Duration::from_millis(500);
-const INTERVAL_MAX: Duration = Duration::from_mins(1);
-/// The interval as a multiple of the time that the last write took. This bounds the share of the CPU that
-/// the database takes: the longer the interval, the more pushes to one group make only one write.
-const INTERVAL_PER_WRITE_TIME: u32 = 200;
 /// A rebuild needs this multiple of the disk space of a write, so that it is not discarded again at once.
 const REBUILD_SPACE_FACTOR: u64 = 2;
 /// Pause before a failed database is rebuilt.
@@ -158,10 +153,6 @@ impl StateWriter {
     }
 }
 
-fn interval_after(write_time: Duration) -> Duration {
-    (write_time * INTERVAL_PER_WRITE_TIME).clamp(INTERVAL_MIN, INTERVAL_MAX)
-}
-
 /// The state of the writing thread.
 struct Thread {
     db: Option<StateDb>,
@@ -189,9 +180,9 @@ impl Thread {
     fn run(mut self, commands: &Receiver<WriterCommand>) {
         // An early write would compete with the replay of the log. It takes about 1 ns for each byte.
         let loaded_bytes = self.db.as_ref().map_or(0, |_| self.machine.state_bytes());
-        let mut interval = interval_after(Duration::from_nanos(loaded_bytes));
+        let mut write_time = Duration::from_nanos(loaded_bytes);
         loop {
-            let command = self.wait(commands, interval);
+            let command = self.wait(commands, write_time);
             if let Ok(WriterCommand::Rebuild { closed, replaced }) = &command {
                 self.db = None;
                 self.is_obsolete.store(false, Ordering::Relaxed);
@@ -203,7 +194,7 @@ impl Thread {
             }
             let start = Instant::now();
             self.write();
-            interval = interval_after(start.elapsed());
+            write_time = start.elapsed();
             if !matches!(command, Ok(WriterCommand::Stop) | Err(RecvTimeoutError::Disconnected)) {
                 self.data_dir.refill_ballast();
                 self.compact();
@@ -226,7 +217,7 @@ impl Thread {
     fn wait(
         &mut self,
         commands: &Receiver<WriterCommand>,
-        interval: Duration,
+        write_time: Duration,
     ) -> Result<WriterCommand, RecvTimeoutError> {
         let (start, mut largest) = (Instant::now(), 0);
         loop {
@@ -238,7 +229,7 @@ impl Thread {
             }
             let is_due = is_short
                 || self.must_give_way()
-                || start.elapsed() >= interval
+                || is_write_due(write_time, start.elapsed(), self.machine.replay_time())
                 || self.machine.footprint().groups < largest / 8 * 7;
             if is_due || !matches!(command, Err(RecvTimeoutError::Timeout)) {
                 return command;
