@@ -15,7 +15,7 @@ impl Deletion {
     pub(crate) fn new(selection: Selection, tried_on: &View) -> Deletion {
         Deletion {
             untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,
-            tried_bytes: Some(bytes_read(&selection, &tried_on.groups, |_| true)),
+            tried_bytes: Some(bytes_read(&selection, &tried_on.groups, |_| false).0),
             selection,
             keep_scheduled: false,
             keep_jobs: BTreeSet::new(),
@@ -24,10 +24,17 @@ impl Deletion {
     }
 }
 
-/// How many bytes the regular expressions read in the groups whose creation time counts.
-fn bytes_read(selection: &Selection, groups: &Groups, counts: impl Fn(UnixNanos) -> bool) -> u64 {
-    let counted = groups.candidates(selection).filter(|it| counts(it.created_at()));
-    counted.map(|it| selection.bytes_read(it.key()) as u64).sum()
+/// How many bytes the regular expressions read in all groups, and in those whose creation time counts.
+fn bytes_read(
+    selection: &Selection,
+    groups: &Groups,
+    counts: impl Fn(UnixNanos) -> bool,
+) -> (u64, u64) {
+    let read = groups.candidates(selection).take_while(|_| selection.has_expressions());
+    read.fold((0, 0), |(all, counted), group| {
+        let bytes = selection.bytes_read(group.key()) as u64;
+        (all + bytes, counted + if counts(group.created_at()) { bytes } else { 0 })
+    })
 }
 
 impl GroupStore {
@@ -40,11 +47,10 @@ impl GroupStore {
     ) -> Outcome {
         // A creation time in the future came from a wrong clock, before the dry run.
         let is_untried = |at| deletion.tried_until < at && at <= header.at;
-        let mut bytes = bytes_read(&deletion.selection, &self.groups, is_untried);
+        let (all, mut bytes) = bytes_read(&deletion.selection, &self.groups, is_untried);
         // An import can create a group with an earlier time.
         if let Some(tried) = deletion.tried_bytes.filter(|_| header.format >= BatchFormat::V6) {
-            bytes = bytes
-                .max(bytes_read(&deletion.selection, &self.groups, |_| true).saturating_sub(tried));
+            bytes = bytes.max(all.saturating_sub(tried));
         }
         if bytes > deletion.untried_bytes_max {
             return Outcome::OverLimit(
@@ -63,8 +69,9 @@ impl GroupStore {
         selection: &Selection,
         keeps: impl Fn(&Group) -> bool,
     ) -> Outcome {
-        let candidates = self.groups.candidates(selection).filter(|group| !keeps(group)).cloned();
+        let candidates = self.groups.candidates(selection).map(|it| &**it).filter(|it| !keeps(it));
         let found = selection.find(candidates, || true).expect("nothing stops the search");
+        let found = found.iter().filter_map(|it| self.groups.at(it.slot)).cloned().collect();
         self.remove_and_report(id, RemovalCause::Selector, found);
         Outcome::Applied
     }

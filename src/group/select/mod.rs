@@ -102,8 +102,15 @@ impl Selection {
 
     /// Whether it only compares a few labels of each group, so that no other selection is much faster.
     pub(crate) fn is_simple(&self) -> bool {
-        let mut matchers = self.selectors.iter().flat_map(|selector| &selector.0);
-        matchers.clone().count() <= 4 && matchers.all(|it| it.expression().is_none())
+        self.matchers().count() <= 4 && !self.has_expressions()
+    }
+
+    pub(crate) fn has_expressions(&self) -> bool {
+        self.matchers().any(|it| it.expression().is_some())
+    }
+
+    fn matchers(&self) -> impl Iterator<Item = &Matcher> {
+        self.selectors.iter().flat_map(|selector| &selector.0)
     }
 
     /// The most bytes of this key that the regular expressions read.
@@ -113,8 +120,7 @@ impl Selection {
 
     /// The worst-case number of regex steps per byte read; at least 1.
     pub(super) fn steps_per_byte(&self) -> usize {
-        let matchers = self.selectors.iter().flat_map(|selector| &selector.0);
-        matchers.filter_map(Matcher::expression).map(Expression::states).fold(1, usize::max)
+        self.matchers().filter_map(Matcher::expression).map(Expression::states).fold(1, usize::max)
     }
 
     /// The regular expressions that may be matched against this key, each with the value that it reads.

@@ -144,7 +144,8 @@ pub(crate) fn find<'a, G: Iterator<Item = &'a Group>>(
     let is_simple = selection.is_simple();
     let has_time = || is_simple || start.elapsed() <= SELECTION_TIME_MAX;
     let is_cheap = |group: &Group| selection.steps(group.key()) <= SELECTION_STEPS_MAX;
-    let is_affordable = groups().all(|group| is_cheap(group) && has_time());
+    let is_affordable =
+        !selection.has_expressions() || groups().all(|group| is_cheap(group) && has_time());
     is_affordable.then(|| selection.find(groups(), has_time)).flatten().ok_or_else(|| {
         let text = "finding these groups takes too long: match the job first, or simplify the \
                             regular expressions";
