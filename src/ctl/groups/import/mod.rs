@@ -35,7 +35,7 @@ use crate::recovery::offline::StoredGroups;
 /// The minimum number of groups between two scrapes.
 const BLOCK_SIZE: usize = 1024;
 /// The number of concurrent pushes. They share the fsync of a log entry.
-const CONCURRENCY: usize = 16;
+const CONCURRENCY: usize = 64;
 
 /// The result of importing one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
