@@ -1,8 +1,8 @@
 //! CSRF protection: any site's page can make a browser send a request, from inside the visitor's network
 //! and with the visitor's saved credentials.
 
-use http::Request;
 use http::header::{HOST, HeaderName, ORIGIN};
+use http::request::Parts;
 
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
@@ -14,11 +14,11 @@ const WEB_UI: HeaderName = HeaderName::from_static("x-quorumgate-web-ui");
 pub(crate) struct AllowedOrigin;
 
 /// Whether browser headers show a mutating request from another origin. False for other clients.
-pub(crate) fn is_cross_site_write<B>(request: &Request<B>, external_url: Option<&str>) -> bool {
-    if request.method().is_safe() || request.extensions().get::<AllowedOrigin>().is_some() {
+pub(crate) fn is_cross_site_write(head: &Parts, external_url: Option<&str>) -> bool {
+    if head.method.is_safe() || head.extensions.get::<AllowedOrigin>().is_some() {
         return false;
     }
-    let headers = request.headers();
+    let headers = &head.headers;
     if let Some(site) = headers.get(FETCH_SITE) {
         return site != "same-origin" && site != "none";
     }

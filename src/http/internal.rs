@@ -12,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn};
 use axum::routing::any;
 use http::header::ALLOW;
-use http::{Method, StatusCode, Uri};
+use http::{HeaderMap, Method, StatusCode, Uri};
 use hyper::server::conn::http1::Builder;
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
@@ -24,7 +24,7 @@ use super::connection::listener::{Listener, Socket};
 use super::handlers::{cluster, lifecycle, scrape};
 use super::response::reply::{self, Reply};
 use super::routing::url;
-use super::state::{AppState, SharedState};
+use super::state::AppState;
 use crate::api::cluster::HEARTBEATS_PATH;
 use crate::api::error::ErrorHeader;
 use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
@@ -67,16 +67,20 @@ async fn serve_connection(socket: Socket, router: Router, timeout: Duration) {
 
 /// The internal routes. They also exist with the route prefix, so that a probe needs only a new port.
 fn router(state: &Arc<AppState>) -> Router {
-    let healthy = async |State(state): SharedState| lifecycle::healthy(&state.replica.health());
-    let ready =
-        async |State(state): SharedState, uri: Uri| lifecycle::readiness(&state, uri.query());
+    type Shared = State<Arc<AppState>>;
+    let healthy = async |State(state): Shared| lifecycle::healthy(&state.replica.health());
+    let ready = async |State(state): Shared, uri: Uri| lifecycle::readiness(&state, uri.query());
+    let heartbeats = async |State(state): Shared| cluster::heartbeats(&state);
+    let metrics = async |State(state): Shared, headers: HeaderMap| {
+        scrape::render_self_metrics(&state, &headers).await
+    };
     let prefix = &state.settings().route_prefix;
-    let mut router = Router::new().route(HEARTBEATS_PATH, any(cluster::heartbeats));
+    let mut router = Router::new().route(HEARTBEATS_PATH, any(heartbeats));
     for prefix in BTreeSet::from(["", prefix, &url::encode_path(prefix.as_bytes())]) {
         router = router
             .route(&format!("{prefix}/-/healthy"), any(healthy))
             .route(&format!("{prefix}/-/ready"), any(ready))
-            .route(&format!("{prefix}/-/metrics"), any(scrape::self_metrics));
+            .route(&format!("{prefix}/-/metrics"), any(metrics));
     }
     router.fallback(not_found).layer(from_fn(read_only)).with_state(Arc::clone(state))
 }

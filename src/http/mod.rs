@@ -12,7 +12,6 @@
 mod app;
 mod capacity;
 mod connection;
-mod exchange;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 pub(crate) mod handlers;

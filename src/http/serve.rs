@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use futures_util::FutureExt as _;
 use futures_util::future::ready;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
@@ -120,10 +120,8 @@ async fn serve_connection(
                 Err(revoked) => return ready(Err(revoked)).left_future(),
             };
         }
-        app.clone()
-            .handle(request, peer, activity.begin(), last_read.arrival())
-            .map(Ok)
-            .right_future()
+        let response = app.handle(request, peer, activity.begin(), last_read.arrival());
+        response.map_err(|never| match never {}).right_future()
     });
     let io = TokioIo::new(QuoteEscaper::new(io, &shared));
     let connection = connection_builder(limits).serve_connection(io, service);

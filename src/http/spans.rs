@@ -2,16 +2,15 @@
 
 use std::fmt;
 
-use axum::extract::Request;
 use http::Version;
 use http::header::USER_AGENT;
 use http_body::Body as _;
 
-use super::exchange::Exchange;
 use super::options::Options;
 use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::RouteSpec;
+use super::state::RequestContext;
 use crate::group::GroupingKey;
 use crate::telemetry::trace::{Context, Span, key};
 
@@ -23,41 +22,40 @@ const METHODS: [&str; 9] =
 pub(super) fn start_request(
     options: &Options,
     spec: &RouteSpec,
-    head: &Request,
-    exchange: &Exchange,
+    RequestContext { head, peer, content_length, .. }: &RequestContext,
 ) -> Span {
-    let path = head.uri().path();
-    let parent = Context::from_client(|name| head.headers().get(name)?.to_str().ok());
+    let path = head.uri.path();
+    let parent = Context::from_client(|name| head.headers.get(name)?.to_str().ok());
     let Some(sampled) = parent.sample() else { return parent.unsampled().into() };
     let route = if spec.has_group() {
         let mode = options.group_path(path).map_or("", |group| group.kind.prefix());
         Some(format!("{}{mode}/metrics/{{group}}", options.settings.route_prefix))
     } else if spec.traced {
         Some(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned())
-    } else if head.method().is_safe() && !parent.is_sampled() {
+    } else if head.method.is_safe() && !parent.is_sampled() {
         // Probes and the web UI poll every second, and would bury the other traces.
         return parent.into();
     } else {
         None
     };
-    let method = METHODS.into_iter().find(|method| head.method() == *method);
+    let method = METHODS.into_iter().find(|method| head.method == *method);
     let name = format!("{} {}", method.unwrap_or("HTTP"), route.as_deref().unwrap_or_default());
     let span = Span::request(sampled, &parent, name.trim_end());
-    let version = if head.version() == Version::HTTP_10 { "1.0" } else { "1.1" };
+    let version = if head.version == Version::HTTP_10 { "1.0" } else { "1.1" };
     span.set_text("http.request.method", method.unwrap_or("_OTHER"))
         .set_text("url.scheme", options.scheme())
         .set_text("url.path", path)
         .set_text("network.protocol.version", version);
-    if let Some(client) = exchange.peer.address() {
+    if let Some(client) = peer.address() {
         span.set_text("client.address", client.ip()).set_number("client.port", client.port());
     }
     if let Some(route) = route {
         span.set_text("http.route", route);
     }
-    if let Some(agent) = head.headers().get(USER_AGENT) {
+    if let Some(agent) = head.headers.get(USER_AGENT) {
         span.set_text("user_agent.original", String::from_utf8_lossy(agent.as_bytes()));
     }
-    if let Some(bytes) = exchange.content_length {
+    if let Some(bytes) = *content_length {
         span.set_number("http.request.body.size", bytes);
     }
     span

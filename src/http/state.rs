@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{FromRequest, FromRequestParts, Request};
 use http::StatusCode;
 use http::header::{HeaderName, HeaderValue};
 use http::request::Parts;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -14,9 +14,10 @@ use super::capacity::budget::{Lease, MemoryBudget};
 use super::capacity::concurrency::ConcurrencyLimit;
 use super::capacity::outlet::Outlet;
 use super::capacity::parsers::ParserPool;
-use super::exchange::Exchange;
+use super::connection::arrival::Arrival;
 use super::options::Options;
 use super::page::RenderPage;
+use super::request::body::{BodyReader, BodyResources, Encoded};
 use super::request::consistency::{self, read_timeout};
 use super::request::path::base64_job;
 use super::request::writer;
@@ -26,12 +27,11 @@ use super::routing::{GroupPath, Paths};
 use super::scrape_history::ScrapeHistory;
 use super::subsets::SubsetCache;
 use crate::auth::Caller;
-use crate::group::BatchFormat;
-use crate::group::{View, shorten};
+use crate::group::{BatchFormat, View, shorten};
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::replica::{ReadResult, Replica};
 use crate::settings::Settings;
-use crate::telemetry::client_log::warn_about_client;
+use crate::telemetry::client_log::{Peer, warn_about_client};
 use crate::telemetry::trace::Span;
 use crate::telemetry::{Metrics, audit};
 use crate::write::Applied;
@@ -59,54 +59,51 @@ pub(super) struct AppState {
     pub(super) subsets: Arc<SubsetCache>,
     /// The concurrency slots that all routes share. Pushes have their own.
     pub(super) slots: ConcurrencyLimit,
+    pub(super) bodies: Arc<BodyResources>,
     response_budget: MemoryBudget,
     pub(super) parsers: ParserPool,
 }
 
-/// The `State` extractor of every handler.
-pub(super) type SharedState = axum::extract::State<Arc<AppState>>;
+pub(super) type SharedState = Arc<AppState>;
 
-/// Extractor for the request head and the authenticated caller. It must be the last argument.
+/// One request, as the layers and its handler see it.
 pub(super) struct RequestContext {
     pub(super) head: Parts,
-    pub(super) exchange: Arc<Exchange>,
+    /// It is never locked. The mutex only makes the context `Sync`.
+    pub(super) body: Mutex<BodyReader>,
+    pub(super) content_length: Option<u64>,
+    pub(super) peer: Peer,
     pub(super) caller: Caller,
-    /// How long the request waited in queues. This counts against its timeout.
+    /// How long the request may wait: `--limits.request-timeout`, or less for OTLP.
+    pub(super) timeout: Duration,
+    /// How long the request waited in queues, and a change for its password check. This counts against its
+    /// timeout.
     pub(super) waited: Duration,
-}
-
-/// Request extension: how long the request waited for a concurrency slot, and a change for its
-/// password check.
-#[derive(Clone, Copy, Default)]
-pub(super) struct QueueTime(pub(super) Duration);
-
-impl<S: Sync> FromRequest<S> for RequestContext {
-    type Rejection = ApiError;
-
-    async fn from_request(request: Request, _: &S) -> ApiResult<RequestContext> {
-        let (mut head, _) = request.into_parts();
-        let exchange = Exchange::find(&head.extensions)?;
-        let caller = head.extensions.remove().unwrap_or_default();
-        let QueueTime(waited) = head.extensions.remove().unwrap_or_default();
-        Ok(RequestContext { head, exchange, caller, waited })
-    }
-}
-
-impl FromRequestParts<Arc<AppState>> for GroupPath {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(head: &mut Parts, state: &Arc<AppState>) -> ApiResult<Self> {
-        // Only the route of `/sum` matches paths that name no group.
-        let group = state.options.group_path(head.uri.path());
-        group.ok_or_else(|| writer::invalid("the path names no group"))
-    }
+    /// Its delay counts against the timeout of a change.
+    pub(super) arrival: Arrival,
+    /// When admission began. Unset if the request was rejected before it could wait for a slot.
+    pub(super) admitted: Option<Instant>,
 }
 
 impl RequestContext {
+    pub(super) fn group_path(&self, state: &AppState) -> ApiResult<GroupPath> {
+        // Only the route of `/sum` matches paths that name no group.
+        let group = state.options.group_path(self.head.uri.path());
+        group.ok_or_else(|| writer::invalid("the path names no group"))
+    }
+
+    /// See [`BodyReader::read_all`].
+    pub(super) async fn read_body(&mut self) -> ApiResult<Encoded> {
+        let body = self.body.get_mut();
+        let encoded = body.read_all().await?;
+        self.waited += body.waited;
+        Ok(encoded)
+    }
+
     /// Builds the success response to a change. Logs the warnings and puts them in the body.
     pub(super) fn accept(&self, status: StatusCode, warnings: &[String]) -> Reply {
         let method = &self.head.method;
-        let logged_source = self.exchange.peer;
+        let logged_source = self.peer;
         for warning in warnings {
             let err = warning.as_str();
             let path = self.head.uri.path();
@@ -121,7 +118,7 @@ impl RequestContext {
 
     /// The deadline for a write that starts now, less the time that the request was queued or delayed.
     pub(super) fn write_deadline(&self) -> Instant {
-        self.deadline_in(self.exchange.timeout.saturating_sub(self.waited))
+        self.deadline_in(self.timeout.saturating_sub(self.waited))
     }
 
     /// The log format whose rules a change can rely on. The wait for it counts against the timeout.
@@ -135,7 +132,7 @@ impl RequestContext {
     /// The time `allowed` from now, less the request's delay: its client may have given up meanwhile.
     pub(super) fn deadline_in(&self, allowed: Duration) -> Instant {
         // The clock is read first, so that a pause between the two steps counts.
-        Instant::now() + allowed.saturating_sub(self.exchange.arrival.delay())
+        Instant::now() + allowed.saturating_sub(self.arrival.delay())
     }
 
     pub(super) fn query(&self) -> Option<&str> {
@@ -180,6 +177,7 @@ impl AppState {
             scrape_history: ScrapeHistory::default(),
             subsets: SubsetCache::new(options.settings.limits.filter_cache_bytes),
             slots: ConcurrencyLimit::new(&options.settings.limits),
+            bodies: Arc::new(BodyResources::new(&options.settings.limits)),
             response_budget: MemoryBudget::for_responses(&options.settings.limits),
             parsers: ParserPool::new(parsers),
             options,

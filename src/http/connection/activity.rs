@@ -53,6 +53,13 @@ impl InProgress {
     }
 }
 
+impl Clone for InProgress {
+    fn clone(&self) -> InProgress {
+        self.0.in_progress.fetch_add(1, Ordering::Relaxed);
+        InProgress(Arc::clone(&self.0))
+    }
+}
+
 impl Drop for InProgress {
     fn drop(&mut self) {
         self.0.in_progress.fetch_sub(1, Ordering::Relaxed);

@@ -26,6 +26,7 @@ use crate::limits::ACCEPT_QUEUE_LEN;
 use crate::telemetry::client_log::Peer;
 
 /// How long a request has been kept waiting by pauses, and by earlier requests on its connection.
+#[derive(Clone)]
 pub(in crate::http) struct Arrival {
     pauses: Arc<Pauses>,
     /// The total of all pauses when the replica began to serve the request.

@@ -1,6 +1,5 @@
 //! The admin API's wipe and snapshot download.
 
-use axum::extract::State;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 
@@ -14,7 +13,7 @@ use crate::http::state::{LogPosition, RequestContext, SharedState};
 use crate::raft::SnapshotExport;
 
 /// Deletes all groups, and responds once that is committed. The Pushgateway only queues the wipe.
-pub(crate) async fn wipe(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+pub(crate) async fn wipe(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
     ctx.caller.check_wipe().map_err(ApiError::Denied)?;
     selection::reject_dry_run(ctx.query())?;
     let id = request_id::for_wipe(&ctx.head, &ctx.caller.principal);
@@ -31,16 +30,13 @@ pub(crate) async fn wipe(State(state): SharedState, ctx: RequestContext) -> ApiR
 }
 
 /// Streams a snapshot file. With `?consistency=stale`, exports the local state without a quorum.
-pub(crate) async fn snapshot(
-    State(state): SharedState,
-    parameters: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn snapshot(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let parameters = Parameters::from_query(ctx.query());
     ctx.caller.check_export().map_err(ApiError::Denied)?;
     // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
         Some("stale") => state.replica.export_stale()?,
-        _ => state.replica.export(state.read_deadline(&ctx)).await?,
+        _ => state.replica.export(state.read_deadline(ctx)).await?,
     };
     let SnapshotExport { index, term, age, blocks } = exported;
     let mut reply = reply::streamed(StatusCode::OK, blocks);

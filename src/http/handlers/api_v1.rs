@@ -1,6 +1,5 @@
 //! The Pushgateway's JSON API: `/api/v1/status` and `/api/v1/metrics`.
 
-use axum::extract::State;
 use http::StatusCode;
 
 use super::scrape::read_values;
@@ -13,7 +12,7 @@ use crate::http::state::{LogPosition, RequestContext, SharedState};
 use crate::time::clock::rfc3339;
 
 /// Returns build information, flags and start time.
-pub(crate) async fn status(State(state): SharedState) -> Reply {
+pub(crate) async fn status(state: &SharedState, _: &mut RequestContext) -> Reply {
     json_response(json::success(&ServerStatus {
         build_information: state.options.build.api_fields().into(),
         flags: state.settings().shown.clone(),
@@ -22,15 +21,15 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
 }
 
 /// Returns all groups with all their metrics.
-pub(crate) async fn metrics(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
-    let (reading, omitted) = read_values(&state, &ctx).await?;
+pub(crate) async fn metrics(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let (reading, omitted) = read_values(state, ctx).await?;
     let position = LogPosition::from_read(&reading);
-    let reply = state.outlet(&ctx).json(move |out| out.document(&AllGroups(&reading.view))).await?;
+    let reply = state.outlet(ctx).json(move |out| out.document(&AllGroups(&reading.view))).await?;
     Ok(state.with_position(omitted.mark(reply), position))
 }
 
 /// Responds to a CORS preflight request.
-pub(crate) async fn preflight() -> Reply {
+pub(crate) async fn preflight(_: &SharedState, _: &mut RequestContext) -> Reply {
     let mut reply = reply::empty(StatusCode::OK);
     reply::add_cors_headers(&mut reply);
     reply

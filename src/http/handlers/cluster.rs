@@ -1,19 +1,17 @@
 //! `GET /api/v1/cluster`: the members and their health.
 
-use axum::extract::State;
-
 use crate::api::cluster::{ClusterInfo, Issue, Member, Memory, StateDigest, Upgrade, UpgradeState};
 use crate::api::json;
 use crate::group::BatchFormat;
 use crate::health::{MemberStatus, Role};
 use crate::http::response::document::json_response;
 use crate::http::response::reply::Reply;
-use crate::http::state::SharedState;
+use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::time::clock::rfc3339;
 use crate::write::{UpgradePhase, UpgradeStatus};
 
 /// Reports this replica's view of the cluster. Needs no leader, so that it works during an outage.
-pub(crate) async fn status(State(state): SharedState) -> Reply {
+pub(crate) async fn status(state: &SharedState, _: &mut RequestContext) -> Reply {
     let status = state.replica.status();
     let issues = status.troubles.into_iter().map(|finding| Issue {
         reason: finding.issue.name().to_owned(),
@@ -36,7 +34,7 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
     }))
 }
 
-pub(crate) async fn heartbeats(State(state): SharedState) -> Reply {
+pub(crate) fn heartbeats(state: &AppState) -> Reply {
     json_response(json::success(&state.replica.heartbeats()))
 }
 

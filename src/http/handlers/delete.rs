@@ -2,7 +2,6 @@
 
 use std::pin::pin;
 
-use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::StatusCode;
 use tokio::time::Instant;
@@ -14,7 +13,6 @@ use crate::http::request::path::PathLabels;
 use crate::http::request::{request_id, selection, warnings, writer};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
-use crate::http::routing::GroupPath;
 use crate::http::spans;
 use crate::http::state::{LogPosition, RequestContext, SharedState};
 use crate::raft::Unavailable;
@@ -29,11 +27,8 @@ const TOTALS_STAY: &str = "nothing was deleted: all writers share the totals; to
 
 /// Deletes a group, and responds once that is committed. The Pushgateway only queues the delete.
 /// A client library that cleans up at its `/sum` address has nothing of its own there.
-pub(crate) async fn delete(
-    State(state): SharedState,
-    route: GroupPath,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn delete(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let route = ctx.group_path(state)?;
     selection::reject_dry_run(ctx.query())?;
     let writer = writer::of(&route)?;
     let labels = PathLabels::parse(&route, state.settings().utf8_names)?;

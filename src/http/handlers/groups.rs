@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use http::StatusCode;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
@@ -30,39 +29,39 @@ use crate::time::clock::{UnixNanos, rfc3339};
 use crate::time::period;
 
 /// Lists the selected groups with their timestamps, without their metrics.
-pub(crate) async fn list(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+pub(crate) async fn list(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
     let parameters = selection::parameters(ctx.query())?;
     let limit = parameters.number("limit")?.unwrap_or(usize::MAX);
     let others = ["limit", "consistency", "max_staleness"];
-    let query = parse_selection(&state, &ctx, parameters, &others).await?;
-    let now = reference_time(&state, &ctx, &query).await?;
-    let reading = state.read(&ctx).await?;
+    let query = parse_selection(state, ctx, parameters, &others).await?;
+    let now = reference_time(state, ctx, &query).await?;
+    let reading = state.read(ctx).await?;
     let position = LogPosition::from_read(&reading);
-    let (mut groups, summary, _) = find(&state, &ctx, (query, now), reading.view).await?;
+    let (mut groups, summary, _) = find(state, ctx, (query, now), reading.view).await?;
     groups.truncate(limit);
     let rules = state.options.ttl.clone();
     let listed =
-        list_response(state.outlet(&ctx), summary, groups.into(), move |it| full_entry(it, &rules));
+        list_response(state.outlet(ctx), summary, groups.into(), move |it| full_entry(it, &rules));
     Ok(state.with_position(listed.await?, position))
 }
 
 /// Deletes the groups that match when the entry is applied, and lists them.
-pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+pub(crate) async fn delete(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
     let parameters = selection::parameters(ctx.query())?;
     let deadline = ctx.write_deadline();
-    let dry_run = is_dry_run(&ctx, &parameters)?;
-    let query = parse_selection(&state, &ctx, parameters, &[DRY_RUN]).await?;
+    let dry_run = is_dry_run(ctx, &parameters)?;
+    let query = parse_selection(state, ctx, parameters, &[DRY_RUN]).await?;
     query.check_for_deletion()?;
     ctx.caller.check_deletion(&query.selectors).map_err(ApiError::Denied)?;
-    let now = reference_time(&state, &ctx, &query).await?;
+    let now = reference_time(state, ctx, &query).await?;
     // Evaluate the selectors here first: one that is too expensive would stall every replica.
     let reading = state.replica.read(Consistency::Linearizable, deadline).await?;
     let position = LogPosition::from_read(&reading);
-    let (groups, summary, deletion) = find(&state, &ctx, (query, now), reading.view).await?;
+    let (groups, summary, deletion) = find(state, ctx, (query, now), reading.view).await?;
     let summary = Summary { dry_run: Some(dry_run), ..summary };
     if let Some(groups) = dry_run.then_some(groups) {
         let rules = state.options.ttl.clone();
-        let plan = list_response(state.outlet(&ctx), summary, groups.into(), move |it| {
+        let plan = list_response(state.outlet(ctx), summary, groups.into(), move |it| {
             preview_entry(it, &rules)
         });
         let reply = state.with_position(plan.await?, position);
@@ -86,7 +85,7 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
     }
     let summary = Summary { count, ..summary };
     let listed = match deleted {
-        Some(keys) => list_response(state.outlet(&ctx), summary, keys, labels_entry).await.ok(),
+        Some(keys) => list_response(state.outlet(ctx), summary, keys, labels_entry).await.ok(),
         None => None,
     };
     let reply = listed.unwrap_or_else(|| response_without_list(summary));
@@ -94,7 +93,7 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
 }
 
 /// Responds to a CORS preflight without granting it: otherwise any web page could delete all groups.
-pub(crate) async fn deny_preflight() -> StatusCode {
+pub(crate) async fn deny_preflight(_: &SharedState, _: &mut RequestContext) -> StatusCode {
     StatusCode::OK
 }
 

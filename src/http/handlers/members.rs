@@ -1,6 +1,5 @@
 //! The admin routes that change the membership. `?member=` is a name or a node id.
 
-use axum::extract::State;
 use http::StatusCode;
 
 use crate::http::request::parameters::Parameters;
@@ -14,81 +13,63 @@ use crate::pb::v1::{Fault, Member};
 use crate::settings::parse_timeout;
 
 /// Adds the replica at `?address=` as a learner.
-pub(crate) async fn add(
-    State(state): SharedState,
-    query: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn add(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let query = Parameters::from_query(ctx.query());
     ctx.caller.check_export().map_err(ApiError::Denied)?;
     let missing = || ApiError::Query("address is missing".to_owned());
     let address = query.text("address").map(str::to_owned).ok_or_else(missing);
     let join = |address| Change::Join(Member { address, ..Member::default() });
-    submit(&state, &ctx, address.map(join)).await
+    submit(state, ctx, address.map(join)).await
 }
 
-pub(crate) async fn remove(
-    State(state): SharedState,
-    query: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn remove(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let query = Parameters::from_query(ctx.query());
     let force = query.flag("force")?;
     let remove = |id| MembershipRequest { force, ..Change::Remove(id).into() };
-    submit(&state, &ctx, member(&state, &query).map(remove)).await
+    submit(state, ctx, member(state, &query).map(remove)).await
 }
 
 /// Makes a learner a voter.
-pub(crate) async fn promote(
-    State(state): SharedState,
-    query: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
-    submit(&state, &ctx, member(&state, &query).map(Change::Promote)).await
+pub(crate) async fn promote(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let query = Parameters::from_query(ctx.query());
+    submit(state, ctx, member(state, &query).map(Change::Promote)).await
 }
 
 /// Makes a member exit without a handover, for a drill.
-pub(crate) async fn crash(
-    State(state): SharedState,
-    query: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn crash(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let query = Parameters::from_query(ctx.query());
     let fault = |node_id| Change::Fault(Fault { node_id, silence_ms: None });
-    submit(&state, &ctx, member(&state, &query).map(fault)).await
+    submit(state, ctx, member(state, &query).map(fault)).await
 }
 
 /// Makes a member silent for `?duration=`, for a drill.
-pub(crate) async fn silence(
-    State(state): SharedState,
-    query: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn silence(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let query = Parameters::from_query(ctx.query());
     let time = parse_timeout(query.text("duration").unwrap_or_default());
     let time = time.map_err(|why| ApiError::Query(format!("duration: {why}")))?;
     let silence_ms = Some(time.as_millis().try_into().unwrap_or(u64::MAX));
     let fault = |node_id| Change::Fault(Fault { node_id, silence_ms });
-    submit(&state, &ctx, member(&state, &query).map(fault)).await
+    submit(state, ctx, member(state, &query).map(fault)).await
 }
 
 /// Transfers leadership to `?member=`, or else to a voter that the leader chooses.
-pub(crate) async fn transfer(
-    State(state): SharedState,
-    query: Parameters,
-    ctx: RequestContext,
-) -> ApiResult<Reply> {
-    let target = query.text("member").map_or(Ok(0), |_| member(&state, &query));
-    submit(&state, &ctx, target.map(Change::TransferLeader)).await
+pub(crate) async fn transfer(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let query = Parameters::from_query(ctx.query());
+    let target = query.text("member").map_or(Ok(0), |_| member(state, &query));
+    submit(state, ctx, target.map(Change::TransferLeader)).await
 }
 
 /// `ctl upgrade finish`: ends the period after an upgrade in which a rollback still works.
 pub(crate) async fn finish_upgrade(
-    State(state): SharedState,
-    ctx: RequestContext,
+    state: &SharedState,
+    ctx: &mut RequestContext,
 ) -> ApiResult<Reply> {
-    submit(&state, &ctx, Ok(Change::FinishUpgrade(true))).await
+    submit(state, ctx, Ok(Change::FinishUpgrade(true))).await
 }
 
 /// `ctl unfence`: lets this replica run Raft again after it was stopped to prevent a split brain.
-pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
-    submit(&state, &ctx, Ok(Change::Unfence(0))).await
+pub(crate) async fn unfence(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    submit(state, ctx, Ok(Change::Unfence(0))).await
 }
 
 /// Submits the change. Rejects `dry_run`, which these routes do not support.

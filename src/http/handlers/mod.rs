@@ -4,6 +4,7 @@ pub(super) mod admin;
 pub(super) mod api_v1;
 pub(super) mod cluster;
 pub(super) mod delete;
+pub(super) mod erased;
 pub(super) mod groups;
 pub(super) mod lifecycle;
 pub(super) mod members;

@@ -1,6 +1,5 @@
 //! Reads what a page of the web UI shows, and sends the page that `ui` renders from it.
 
-use axum::extract::State;
 use bytes::Bytes;
 use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
@@ -20,13 +19,13 @@ use crate::time::clock::Clock;
 
 /// Renders a page. Without a quorum, it shows this replica's local state with a warning.
 pub(in crate::http) async fn status_page(
-    State(state): SharedState,
-    parameters: Parameters,
-    ctx: RequestContext,
+    state: &SharedState,
+    ctx: &mut RequestContext,
 ) -> ApiResult<Reply> {
+    let parameters = Parameters::from_query(ctx.query());
     let nonce = format!("{:032x}", rand::random::<u128>());
     let policy = policy(&nonce);
-    let deadline = state.read_deadline(&ctx).min(Instant::now() + PAGE_QUORUM_WAIT);
+    let deadline = state.read_deadline(ctx).min(Instant::now() + PAGE_QUORUM_WAIT);
     let (view, confirmed) = match state.replica.read(Consistency::Linearizable, deadline).await {
         Ok(reading) => (reading.view, true),
         Err(_) => (state.replica.view(), false),
@@ -35,7 +34,7 @@ pub(in crate::http) async fn status_page(
         Ok(now) => (now, None),
         Err(error) => (Clock::System.now(), Some(error.into())),
     };
-    let view = restrict(&ctx, view).await?;
+    let view = restrict(ctx, view).await?;
     let shows_all = ctx.caller.may_read_all();
     let mut status = state.replica.status();
     let shared = if shows_all { state.replica.shared_limits() } else { Vec::new() };
@@ -63,7 +62,7 @@ pub(in crate::http) async fn status_page(
         })
     };
     let (status, html) = if has_selector {
-        run_in_parser_slot(&state, &ctx, render).await?
+        run_in_parser_slot(state, ctx, render).await?
     } else {
         offload(true, render).await??
     };
@@ -77,7 +76,7 @@ pub(in crate::http) async fn status_page(
 }
 
 /// Responds with 404 for the Pushgateway's `/static/` files, because each page embeds its assets.
-pub(in crate::http) async fn static_file() -> Reply {
+pub(in crate::http) async fn static_file(_: &SharedState, _: &mut RequestContext) -> Reply {
     reply::not_found()
 }
 

@@ -5,7 +5,6 @@
 use std::num::NonZeroU64;
 
 use axum::Extension;
-use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::StatusCode;
 use tokio::time::Instant;
@@ -35,21 +34,18 @@ const REPEATED: &str = "an earlier request had this Idempotency-Key, so the body
                         is the earlier result; use a new key for every push that is not a retry";
 
 /// Handles a push, and responds once it is committed.
-pub(crate) async fn push(
-    State(state): SharedState,
-    route: GroupPath,
-    mut ctx: RequestContext,
-) -> ApiResult<Reply> {
+pub(crate) async fn push(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
+    let route = ctx.group_path(state)?;
     let authorize = |key: &_| ctx.caller.check_group(Verb::Push, key).map_err(ApiError::Denied);
     let (key, mut request) = PushRequest::parse(&state.options, &route, &mut ctx.head, authorize)?;
     if let Action::Add { options, writer: Some(_), .. } = &mut request.action {
         options.format = ctx.log_format(&state.replica).await?;
     }
     // The change stays in memory until it is committed, so the lease is held until then.
-    let ((change, notes), _lease) = prepare(&state, &route, &mut ctx, key, &request).await?;
-    let applied = propose(&state, &ctx, &request, change, notes.body_hash).await?;
+    let ((change, notes), _lease) = prepare(state, &route, ctx, key, &request).await?;
+    let applied = propose(state, ctx, &request, change, notes.body_hash).await?;
     let position = LogPosition::from_write(&applied);
-    let mut reply = respond(&state, &route, &ctx, request, applied, notes);
+    let mut reply = respond(state, &route, ctx, request, applied, notes);
     reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(state.with_position(reply, position))
 }
@@ -62,15 +58,13 @@ async fn prepare(
     key: PushKey,
     request: &PushRequest,
 ) -> ApiResult<Leased<PendingPush>> {
-    let mut body = ctx.exchange.body.lock().await;
     let full = |error| reject_growth(state, route, error);
     let encoded =
-        spans::end_step(Span::child_of_current("read body"), body.read_all().await.map_err(full))?;
-    ctx.waited += body.waited;
+        spans::end_step(Span::child_of_current("read body"), ctx.read_body().await.map_err(full))?;
     let pushed = PendingPush::new(&state.options, &ctx.head, key, request);
     let start = Instant::now();
     let deadline = ctx.write_deadline();
-    let parsed = Box::pin(parse_body(state, pushed, encoded, deadline)).await;
+    let parsed = parse_body(state, pushed, encoded, deadline).await;
     ctx.waited += start.elapsed();
     parsed.map_err(|error| protocol::explain(full(error), &ctx.head))
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use http_body::Body as _;
@@ -30,21 +29,21 @@ use crate::replica::ReadResult;
 use crate::telemetry::trace::{Span, key};
 
 /// Handles a scrape of all groups, or of those that its filter selects.
-pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+pub(crate) async fn scrape(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
     let filter = ScrapeFilter::new(ctx.query(), ctx.caller.read_scope())?;
     let selection = if filter.has_selectors() {
         let filter = filter.clone();
-        run_in_parser_slot(&state, &ctx, move || filter.selection()).await?
+        run_in_parser_slot(state, ctx, move || filter.selection()).await?
     } else {
         Selection::default()
     };
     let started = Instant::now();
-    let (reading, totals) = read_and_confirm(&state, &ctx).await?;
+    let (reading, totals) = read_and_confirm(state, ctx).await?;
     state.metrics.observe_read_index(started.elapsed());
     let self_metrics =
-        if filter.has_self_metrics() { inline_metrics(&state).await? } else { Vec::new() };
+        if filter.has_self_metrics() { inline_metrics(state).await? } else { Vec::new() };
     let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
-    let scrape = Scrape { accepted, self_metrics, outlet: state.outlet(&ctx) };
+    let scrape = Scrape { accepted, self_metrics, outlet: state.outlet(ctx) };
     let position = LogPosition::from_read(&reading);
     let mut view = reading.view;
     let render = Span::child_of_current("render");
@@ -56,7 +55,7 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
         let rendered = scrape.render(view, omitted, &state.scrape_history).await;
         rendered.map(|(reply, lease)| reply::hold(reply, lease))
     } else {
-        scrape_subset(&state, scrape, (filter, selection), (view, totals), ctx.write_deadline())
+        scrape_subset(state, scrape, (filter, selection), (view, totals), ctx.write_deadline())
             .await
     };
     let reply = spans::end_step(render, rendered)?;
@@ -199,11 +198,15 @@ fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
 
 /// Handles a scrape of the self-metrics. Needs no quorum, so it works during an outage.
 pub(crate) async fn self_metrics(
-    State(state): SharedState,
-    headers: HeaderMap,
+    state: &SharedState,
+    ctx: &mut RequestContext,
 ) -> ApiResult<Reply> {
-    let self_metrics = state.metrics.gather(&gauges(&state).await?);
-    let accepted = AcceptedFormat::from_headers(&headers);
+    render_self_metrics(state, &ctx.head.headers).await
+}
+
+pub(crate) async fn render_self_metrics(state: &AppState, headers: &HeaderMap) -> ApiResult<Reply> {
+    let self_metrics = state.metrics.gather(&gauges(state).await?);
+    let accepted = AcceptedFormat::from_headers(headers);
     let body =
         GroupStore::new([0; 16]).view().exposition(&self_metrics, accepted.format, accepted.gzip);
     Ok(with_format(reply::with_frames(StatusCode::OK, None, body.frames), accepted))

@@ -1,6 +1,5 @@
 //! Responses to requests that match no route: redirects, OPTIONS, 404 and 405.
 
-use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, LOCATION};
@@ -17,7 +16,7 @@ use crate::telemetry::client_log::warn_about_client;
 const READ_ONLY_API: &str =
     "the API only reads, except for DELETE /api/v1/groups and the routes below /api/v1/admin";
 
-pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestContext) -> Reply {
+pub(in crate::http) async fn unmatched(state: &SharedState, ctx: &mut RequestContext) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
     let with_allow = |mut reply: Reply, methods: &str| {
         if !methods.is_empty() {
@@ -25,7 +24,7 @@ pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestCo
         }
         reply
     };
-    let no_route = |status, text: &str| match no_route_cause(&state, &ctx) {
+    let no_route = |status, text: &str| match no_route_cause(state, ctx) {
         Some(cause) => {
             ApiError::NoRoute(status, protocol::with_cause(text, &cause, &ctx.head)).into_response()
         }
@@ -33,7 +32,7 @@ pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestCo
     };
     match state.paths.miss(method, uri) {
         Some(Miss::Redirect(status, location)) if routing::is_change(method) => {
-            redirected_change(&state, &ctx, status, &location)
+            redirected_change(state, ctx, status, &location)
         }
         Some(Miss::Redirect(status, location)) => reply::redirect(status, &location, method),
         Some(Miss::Options(allow)) => with_allow(reply::empty(StatusCode::OK), &allow),
@@ -70,7 +69,7 @@ fn redirected_change(
     if status != StatusCode::TEMPORARY_REDIRECT || group.is_some() {
         return misspelled_path(state, group, path, location).into_response();
     }
-    let logged_source = ctx.exchange.peer;
+    let logged_source = ctx.peer;
     let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
     warn_about_client!(logged_source, path, "request redirected", %method, %logged_source, path);
     let text = "nothing was changed; repeat the request at its Location\n\

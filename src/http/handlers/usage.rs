@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use axum::extract::State;
-
 use super::shared_limits;
 use crate::api::json::LazyList;
 use crate::api::usage::{JobEntry, SharedLimit, Totals, Usage};
@@ -35,21 +33,21 @@ pub(crate) const JOB_ORDERS: &[(&str, SortKey)] = &[
 
 /// Lists one page of jobs (`?sort=`, `?from=`, `?limit=`), or a single `?job=`.
 pub(in crate::http) async fn usage(
-    State(state): SharedState,
-    parameters: Parameters,
-    ctx: RequestContext,
+    state: &SharedState,
+    ctx: &mut RequestContext,
 ) -> ApiResult<Reply> {
+    let parameters = Parameters::from_query(ctx.query());
     let (_, sort_key) = parameters.choice("sort", JOB_ORDERS)?;
     let from = parameters.number("from")?.unwrap_or(0);
     let limit = parameters.number("limit")?.unwrap_or(DEFAULT_LIMIT);
-    let reading = state.read(&ctx).await?;
+    let reading = state.read(ctx).await?;
     let position = LogPosition::from_read(&reading);
     let view = reading.view;
 
     let limits = state.options.job_limits.current();
-    let limits_enforced = limits.is_some().then(|| are_limits_enforced(&state));
+    let limits_enforced = limits.is_some().then(|| are_limits_enforced(state));
     let shared = if ctx.caller.may_read_all() { state.replica.shared_limits() } else { Vec::new() };
-    let response = state.outlet(&ctx).json(move |out| {
+    let response = state.outlet(ctx).json(move |out| {
         let name = parameters.text("job");
         let jobs = view.jobs().filter(|job| name.is_none_or(|name| name == job.job()));
         let jobs = ranked(jobs, |job| sort_key(job), false, (from, limit));

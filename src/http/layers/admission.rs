@@ -2,25 +2,21 @@
 
 use std::time::Duration;
 
-use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::Method;
 use http::header::CONTENT_ENCODING;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::context::RouteContext;
-use super::head;
+use super::{RouteContext, head};
 use crate::api::error::Effect;
 use crate::auth::denial::Denial;
 use crate::auth::is_cross_site_write;
-use crate::http::exchange::Exchange;
 use crate::http::response::document;
-use crate::http::response::error::ApiError;
-use crate::http::response::error::ApiResult;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::routing::{Permission, Slot};
-use crate::http::state::QueueTime;
+use crate::http::state::RequestContext;
 use crate::limits::{EXPRESSION_BYTES_MAX, PAGE_BYTES_MAX, PAGES_PER_MEMORY};
 use crate::memory::{self, Lease, Use};
 use crate::raft::Unavailable;
@@ -28,12 +24,7 @@ use crate::telemetry::Handler;
 use crate::telemetry::audit;
 use crate::telemetry::trace::Span;
 
-pub(super) async fn admit<F: Future<Output = Reply>>(
-    route: &RouteContext,
-    exchange: &Exchange,
-    mut request: Request,
-    next: impl FnOnce(Request) -> F,
-) -> Reply {
+pub(super) async fn admit(route: &RouteContext, ctx: &mut RequestContext) -> Reply {
     let start = Instant::now();
     let span = Span::child_of_current("admission");
     let spec = &route.spec;
@@ -41,41 +32,41 @@ pub(super) async fn admit<F: Future<Output = Reply>>(
         span.fail(reply.status());
         reply
     };
-    if let Some(reply) = head::rejection(&route.state, &request) {
+    if let Some(reply) = head::rejection(&route.state, &ctx.head) {
         return fail(reply);
     }
-    if is_cross_site_write(&request, route.state.settings().external_url.as_deref()) {
+    if is_cross_site_write(&ctx.head, route.state.settings().external_url.as_deref()) {
         return fail(format_error(route, ApiError::Denied(Denial::CrossSite).into_response()));
     }
-    if request.headers().contains_key(CONTENT_ENCODING)
-        && route.state.paths.checks_encoding(request.uri().path())
+    if ctx.head.headers.contains_key(CONTENT_ENCODING)
+        && route.state.paths.checks_encoding(ctx.head.uri.path())
     {
         // An empty push would clear its group, and more likely comes from a failed compressor.
-        let may_be_empty = !matches!(*request.method(), Method::PUT | Method::POST);
-        if let Err(error) = exchange.body.lock().await.check_gzip_header(may_be_empty).await {
+        let may_be_empty = !matches!(ctx.head.method, Method::PUT | Method::POST);
+        if let Err(error) = Box::pin(ctx.body.get_mut().check_gzip_header(may_be_empty)).await {
             return fail(error.into_response());
         }
     }
-    exchange.admission_start.get_or_init(|| start);
+    ctx.admitted = Some(start);
     let (mut slot, mut lease) = (None, None);
     if spec.slot != Slot::None {
-        match acquire(route, request.uri().query(), exchange.timeout).await {
+        match Box::pin(acquire(route, ctx.query(), ctx.timeout)).await {
             Ok((permit, memory, waited)) => {
-                request.extensions_mut().get_or_insert_default::<QueueTime>().0 += waited;
+                ctx.waited += waited;
                 (slot, lease) = (Some(permit), memory);
             }
             Err(error) => return fail(format_error(route, error.into_response())),
         }
     }
     drop(span);
-    let delay = exchange.arrival.initial_delay;
-    let reply = if delay >= exchange.timeout && !request.method().is_safe() {
+    let delay = ctx.arrival.initial_delay;
+    let reply = if delay >= ctx.timeout && !ctx.head.method.is_safe() {
         let why = format!("the request may have waited {delay:.1?} to be read, past its timeout");
         ApiError::Unavailable(Unavailable::Stalled(why)).into_response()
     } else if spec.changes_groups && audit::forbids_changes() {
         ApiError::Unaudited(Effect::NotApplied).into_response()
     } else {
-        next(request).await
+        route.handler.call(&route.state, ctx).await
     };
     let reply = format_error(route, reply);
     if lease.is_some() {

@@ -1,20 +1,20 @@
 //! The audit layer: writes one audit log line for each request that changes something, or tries to.
 
-use axum::extract::Request;
 use axum::response::IntoResponse as _;
+use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use tokio::time::timeout;
 
-use super::{context::RouteContext, observe};
+use super::{RouteContext, auth, errors};
 use crate::api::error::Effect;
 use crate::auth::{Principal, has_certificate};
-use crate::http::exchange::Exchange;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::path::PathLabels;
 use crate::http::request::{adding, schedule, selection};
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
 use crate::http::routing::Permission;
+use crate::http::state::RequestContext;
 use crate::telemetry::audit::{self, AuditOutcome, Line, Record};
 use crate::telemetry::client_log::Peer;
 use crate::telemetry::trace::Span;
@@ -23,37 +23,38 @@ use crate::telemetry::trace::Span;
 const PARAMETERS: &[&str] =
     &[selection::KEEP_SCHEDULED, "member", "address", "duration", "older_than", "dry_run"];
 
-pub(super) async fn audit<F: Future<Output = Reply>>(
-    route: &RouteContext,
-    exchange: &Exchange,
-    request: Request,
-    next: impl FnOnce(Request) -> F,
-) -> Reply {
-    let Some(mut line) = start_line(route, &request, exchange.peer) else {
-        return next(request).await;
-    };
-    line.bytes = exchange.content_length;
-    let options = &route.state.options;
-    let has_certificate = has_certificate(request.extensions());
-    let method = request.method().clone();
-    let uri = request.uri().clone();
+pub(super) async fn audit(route: &RouteContext, ctx: &mut RequestContext) -> Reply {
+    match audit::is_enabled().then(|| start_line(route, &ctx.head, ctx.peer)).flatten() {
+        Some(line) => Box::pin(with_line(route, ctx, line)).await,
+        None => auth::authorize(route, ctx).await,
+    }
+}
+
+async fn with_line(route: &RouteContext, ctx: &mut RequestContext, mut line: Line) -> Reply {
+    line.bytes = ctx.content_length;
     let record = Record::new(line);
-    let reply = record.scope(next(request)).await;
+    let reply = record.scope(auth::authorize(route, ctx)).await;
     record.update(|line| finish_line(line, &reply));
     if reply.status().is_success()
         && route.spec.changes_groups
         && audit::is_required()
-        && timeout(exchange.timeout, record.finish()).await != Ok(true)
+        && timeout(ctx.timeout, record.finish()).await != Ok(true)
     {
         // An unchecked push that was rejected has a success status, too.
         let rejection = reply.extensions().get::<ApiError>();
         if let Some(rejection) = rejection {
-            observe::report(&route.state.metrics, rejection, &method, uri.path(), exchange.peer);
+            errors::report(
+                &route.state.metrics,
+                rejection,
+                &ctx.head.method,
+                ctx.head.uri.path(),
+                ctx.peer,
+            );
         }
         let effect = rejection.map_or(Effect::Applied, ApiError::effect);
         let mut error = ApiError::Unaudited(effect).into_response();
-        if let Some(guard) = &options.guard {
-            guard.add_response_headers(has_certificate, &mut error);
+        if let Some(guard) = &route.state.options.guard {
+            guard.add_response_headers(has_certificate(&ctx.head.extensions), &mut error);
         }
         return error;
     }
@@ -61,24 +62,24 @@ pub(super) async fn audit<F: Future<Output = Reply>>(
 }
 
 /// The part of the line that the request head determines; None if the request is not audited.
-fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Line> {
+fn start_line(route: &RouteContext, head: &Parts, peer: Peer) -> Option<Line> {
     // For example a wipe without the admin API, or a push to a path that is redirected.
-    let unmatched = (!request.method().is_safe()).then_some("other");
-    let group = route.group(request.uri());
+    let unmatched = (!head.method.is_safe()).then_some("other");
+    let group = route.group(&head.uri);
     let pushed_to = group.as_ref().filter(|_| route.spec.permission == Permission::PushJob);
     let mode = pushed_to.and_then(|group| {
-        Some(adding::mode_name(route.state.options.add.mode(group, request.headers())?, group.kind))
+        Some(adding::mode_name(route.state.options.add.mode(group, &head.headers)?, group.kind))
     });
     let verb = mode.or(route.spec.audit_verb).or(unmatched)?;
     let address = peer.address().map_or_else(|| peer.to_string(), |at| at.to_string());
     let mut line = Line::new(verb, address, Span::current().context());
     line.set_principal(&Principal::Anonymous.to_string());
-    line.set_method(request.method().as_str());
+    line.set_method(head.method.as_str());
     if let Some(group) = group
         && let Ok(Ok(key)) =
             PathLabels::parse(&group, route.state.settings().utf8_names).map(PathLabels::into_key)
     {
-        add_schedule(&mut line, request);
+        add_schedule(&mut line, head);
         line.set_group(key.labels());
         if !group.writer.is_empty() {
             line.add_detail("writer", &String::from_utf8_lossy(&group.writer));
@@ -86,11 +87,11 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
         return Some(line);
     }
     if route.spec.permission == Permission::PushNamed {
-        add_schedule(&mut line, request);
+        add_schedule(&mut line, head);
         return Some(line);
     }
-    line.add_detail("path", request.uri().path());
-    let query = request.uri().query();
+    line.add_detail("path", head.uri.path());
+    let query = head.uri.query();
     let parameters = selection::parameters(query).unwrap_or_else(|_| Parameters::from_query(query));
     for (name, value) in parameters.0 {
         if selection::MATCH.contains(&name.as_str()) {
@@ -103,9 +104,9 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
 }
 
 /// An expiry has no principal, so the line of a push records which client set the TTL.
-fn add_schedule(line: &mut Line, request: &Request) {
+fn add_schedule(line: &mut Line, head: &Parts) {
     for (name, header) in [("ttl", schedule::TTL), ("expect_every", schedule::EXPECT_EVERY)] {
-        if let Some(Ok(value)) = request.headers().get(header).map(HeaderValue::to_str) {
+        if let Some(Ok(value)) = head.headers.get(header).map(HeaderValue::to_str) {
             line.add_detail(name, value);
         }
     }

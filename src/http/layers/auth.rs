@@ -1,32 +1,24 @@
 //! The authentication layer: identifies the client, and checks the route's permission.
 
-use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::Uri;
 use tokio::time::Instant;
 
-use super::context::RouteContext;
+use super::{RouteContext, admission};
 use crate::auth::{RequiredAccess, Verb, has_certificate};
-use crate::http::exchange::Exchange;
 use crate::http::request::path::decoded_job;
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
 use crate::http::routing::Permission;
-use crate::http::state::QueueTime;
+use crate::http::state::RequestContext;
 use crate::telemetry::audit;
 
-pub(super) async fn authorize<F: Future<Output = Reply>>(
-    route: &RouteContext,
-    exchange: &Exchange,
-    request: Request,
-    next: impl FnOnce(Request) -> F,
-) -> Reply {
-    let Some(guard) = &route.state.options.guard else { return next(request).await };
-    let (mut head, body) = request.into_parts();
-    let timeout = exchange.timeout;
-    let required_access = || required_access(route, &head.uri);
-    let start = (!head.method.is_safe()).then(Instant::now);
-    let (caller, verdict) = guard.check(&head, exchange.peer, required_access, timeout).await;
+pub(super) async fn authorize(route: &RouteContext, ctx: &mut RequestContext) -> Reply {
+    let Some(guard) = &route.state.options.guard else { return admission::admit(route, ctx).await };
+    let required_access = || required_access(route, &ctx.head.uri);
+    let start = (!ctx.head.method.is_safe()).then(Instant::now);
+    let (caller, verdict) =
+        Box::pin(guard.check(&ctx.head, ctx.peer, required_access, ctx.timeout)).await;
     let verdict = verdict.and_then(|()| match route.spec.permission {
         Permission::Read => caller.check_read_all(),
         _ => Ok(()),
@@ -36,18 +28,14 @@ pub(super) async fn authorize<F: Future<Output = Reply>>(
         line.set_principal(&caller.principal.to_string());
         line.set_subject(caller.subject());
     });
-    let has_certificate = has_certificate(&head.extensions);
     let mut reply = match verdict {
         Ok(()) => {
-            head.extensions.insert(caller);
-            if let Some(start) = start {
-                head.extensions.insert(QueueTime(start.elapsed()));
-            }
-            next(Request::from_parts(head, body)).await
+            (ctx.caller, ctx.waited) = (caller, start.map(|it| it.elapsed()).unwrap_or_default());
+            admission::admit(route, ctx).await
         }
         Err(denial) => ApiError::Denied(denial).into_response(),
     };
-    guard.add_response_headers(has_certificate, &mut reply);
+    guard.add_response_headers(has_certificate(&ctx.head.extensions), &mut reply);
     reply
 }
 

@@ -1,7 +1,7 @@
 //! Checks of the request line and headers that Go's HTTP server makes and hyper does not.
 
-use axum::extract::Request;
 use http::header::{HOST, HeaderName, TRANSFER_ENCODING};
+use http::request::Parts;
 use http::{StatusCode, Version};
 
 use crate::http::response::reply::{self, Reply};
@@ -9,14 +9,14 @@ use crate::http::state::AppState;
 use crate::telemetry::RejectReason;
 
 /// The error response for a request head that is malformed or too large; `None` if it is valid.
-pub(super) fn rejection(state: &AppState, head: &Request) -> Option<Reply> {
+pub(super) fn rejection(state: &AppState, head: &Parts) -> Option<Reply> {
     if head_bytes(head) > state.settings().limits.header_bytes as u64 {
         state.metrics.observe_rejection(RejectReason::Header);
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
         return Some(reply::text_and_close(status, "431 Request Header Fields Too Large"));
     }
     // hyper checks only the last coding, and would pass on a body still encoded by the others.
-    let mut codings = head.headers().get_all(TRANSFER_ENCODING).iter();
+    let mut codings = head.headers.get_all(TRANSFER_ENCODING).iter();
     if let Some(first) = codings.next()
         && (!first.as_bytes().eq_ignore_ascii_case(b"chunked") || codings.next().is_some())
     {
@@ -24,13 +24,13 @@ pub(super) fn rejection(state: &AppState, head: &Request) -> Option<Reply> {
         return Some(reply::text_and_close(StatusCode::NOT_IMPLEMENTED, text));
     }
     // hyper parses a target without a leading slash as a host name.
-    if head.uri().path().is_empty() {
+    if head.uri.path().is_empty() {
         return Some(reply::text_and_close(StatusCode::BAD_REQUEST, "400 Bad Request"));
     }
     // HTTP/1.1 requires exactly one `Host` header.
-    let mut hosts = head.headers().get_all(HOST).iter();
+    let mut hosts = head.headers.get_all(HOST).iter();
     let text = match (hosts.next(), hosts.next()) {
-        (None, _) if head.version() == Version::HTTP_11 => {
+        (None, _) if head.version == Version::HTTP_11 => {
             "400 Bad Request: missing required Host header"
         }
         (_, Some(_)) => "400 Bad Request: too many Host headers",
@@ -52,30 +52,28 @@ fn is_host(host: &[u8]) -> bool {
 }
 
 /// The approximate size of the request line and headers on the wire.
-pub(super) fn head_bytes(request: &Request) -> u64 {
-    let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
+pub(super) fn head_bytes(head: &Parts) -> u64 {
+    let target = head.uri.path_and_query().map_or(0, |target| target.as_str().len());
     let protocol = "HTTP/1.1".len();
     // Like the Pushgateway, count the host without its header name, also if it is in the URI.
     let name_len = |name: &HeaderName| if name == HOST { 0 } else { name.as_str().len() };
     let headers: usize =
-        request.headers().iter().map(|(name, value)| name_len(name) + value.len()).sum();
-    let host = request.uri().authority().filter(|_| !request.headers().contains_key(HOST));
+        head.headers.iter().map(|(name, value)| name_len(name) + value.len()).sum();
+    let host = head.uri.authority().filter(|_| !head.headers.contains_key(HOST));
     let host = host.map_or(0, |host| host.as_str().len());
-    (target + request.method().as_str().len() + protocol + headers + host) as u64
+    (target + head.method.as_str().len() + protocol + headers + host) as u64
 }
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
-
     use super::*;
 
     #[test]
     fn measures_requests() {
         let request = http::Request::put("/metrics/job/a?x=y").header("Host", "h");
-        assert_eq!(head_bytes(&request.body(Body::empty()).unwrap()), 18 + 3 + 8 + 1);
+        assert_eq!(head_bytes(&request.body(()).unwrap().into_parts().0), 18 + 3 + 8 + 1);
         // In absolute form, without the header.
         let request = http::Request::put("http://h/metrics/job/a?x=y");
-        assert_eq!(head_bytes(&request.body(Body::empty()).unwrap()), 18 + 3 + 8 + 1);
+        assert_eq!(head_bytes(&request.body(()).unwrap().into_parts().0), 18 + 3 + 8 + 1);
     }
 }

@@ -2,32 +2,27 @@
 
 use std::sync::Arc;
 
-use http::{StatusCode, Uri};
+use http::StatusCode;
+use http::header::AUTHORIZATION;
 use tokio::sync::Semaphore;
 
-use super::context::RouteContext;
+use super::RouteContext;
 use crate::auth::denial::Denial;
 use crate::group::{Group, shorten};
-use crate::http::exchange::Exchange;
 use crate::http::request::path::{PathLabels, base64_job};
 use crate::http::response::error::ApiError;
+use crate::http::state::RequestContext;
 use crate::limits::REFUSAL_BYTES_LOGGED;
-use crate::telemetry::client_log::Peer;
-use crate::telemetry::client_log::warn_about_client;
+use crate::telemetry::client_log::{Peer, warn_about_client};
 use crate::telemetry::{Handler, Loss};
 
 /// The KiB of memory for the pushes whose retry is awaited. Further ones are not reported.
 static AWAITED_KIB: Semaphore = Semaphore::const_new(4096);
 
 /// Reports the error of a PUT or POST that is not counted as an invalid push.
-pub(super) fn report(
-    route: &Arc<RouteContext>,
-    exchange: &Exchange,
-    uri: &Uri,
-    error: &ApiError,
-    has_credentials: bool,
-) {
-    let metrics = &route.state.metrics;
+pub(super) fn report(route: &Arc<RouteContext>, ctx: &RequestContext, error: &ApiError) {
+    let (metrics, uri) = (&route.state.metrics, &ctx.head.uri);
+    let has_credentials = ctx.head.headers.contains_key(AUTHORIZATION);
     match error {
         ApiError::NoRoute(..) => {
             let is_push = ["/metrics", "/job"].iter().any(|it| uri.path().contains(it));
@@ -38,10 +33,10 @@ pub(super) fn report(
         ApiError::Denied(Denial::Unauthorized([scheme, ..]))
             if scheme.starts_with("Basic") && !has_credentials && route.spec.has_group() =>
         {
-            await_retry(route, exchange, uri);
+            await_retry(route, ctx);
         }
         ApiError::Denied(_) if error.status() == StatusCode::UNAUTHORIZED => {
-            report_denial(route, exchange.peer, uri.path(), &error.to_string());
+            report_denial(route, ctx.peer, uri.path(), &error.to_string());
         }
         ApiError::Denied(_) => metrics.observe_loss(Loss::Denied, true),
         _ => metrics.observe_loss(Loss::Rejected, *error != ApiError::GroupExists),
@@ -50,7 +45,8 @@ pub(super) fn report(
 
 /// Some clients send their password only after a 401, possibly to another replica. So the push is lost
 /// only if its group gets none within the request timeout.
-fn await_retry(route: &Arc<RouteContext>, exchange: &Exchange, uri: &Uri) {
+fn await_retry(route: &Arc<RouteContext>, ctx: &RequestContext) {
+    let uri = &ctx.head.uri;
     let kib = u32::try_from(1 + uri.path().len() / 64).unwrap_or(u32::MAX);
     let Ok(permit) = AWAITED_KIB.try_acquire_many(kib) else { return };
     let utf8_names = route.state.settings().utf8_names;
@@ -60,7 +56,7 @@ fn await_retry(route: &Arc<RouteContext>, exchange: &Exchange, uri: &Uri) {
         route.state.replica.view().group(key.as_ref()?).map(Group::last_push_at)
     };
     let (before, path) = (last_push(route), uri.path().to_owned());
-    let (peer, timeout) = (exchange.peer, exchange.timeout);
+    let (peer, timeout) = (ctx.peer, ctx.timeout);
     let route = Arc::downgrade(route);
     drop(tokio::spawn(async move {
         tokio::time::sleep(timeout).await;

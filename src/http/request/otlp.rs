@@ -1,8 +1,8 @@
 //! The `--otlp.*` flags, and what the head of a request to the OTLP path says about its body.
 
-use axum::extract::Request;
 use http::HeaderMap;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use http::request::Parts;
 
 use super::body::ContentEncoding;
 use crate::http::response::error::{ApiError, ApiResult};
@@ -39,10 +39,10 @@ impl OtlpRules {
 }
 
 /// The encoding of the response to a request for the OTLP path; `None` for any other path.
-pub(in crate::http) fn response_encoding(prefix: &str, request: &Request) -> Option<Encoding> {
-    let path = url::decode_path(request.uri().path())?;
+pub(in crate::http) fn response_encoding(prefix: &str, head: &Parts) -> Option<Encoding> {
+    let path = url::decode_path(head.uri.path())?;
     (path.strip_prefix(prefix.as_bytes())? == OTLP_PATH.as_bytes())
-        .then(|| media_type(request.headers()).unwrap_or(Encoding::Protobuf))
+        .then(|| media_type(&head.headers).unwrap_or(Encoding::Protobuf))
 }
 
 /// The encoding of the body of an export.

@@ -1,23 +1,10 @@
 //! Query parameters.
 
-use std::convert::Infallible;
-
-use axum::extract::FromRequestParts;
-use http::request::Parts;
-
 use crate::http::response::error::{ApiError, ApiResult};
 
-/// Extractor for the decoded query parameters, in their order.
+/// The decoded query parameters, in their order.
 #[derive(Debug)]
 pub(crate) struct Parameters(pub(crate) Vec<(String, String)>);
-
-impl<S: Sync> FromRequestParts<S> for Parameters {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(head: &mut Parts, _: &S) -> Result<Parameters, Infallible> {
-        Ok(Parameters::from_query(head.uri.query()))
-    }
-}
 
 impl Parameters {
     pub(crate) fn from_query(query: Option<&str>) -> Parameters {

@@ -78,6 +78,9 @@ impl<T: Send + Unpin + 'static> Body for BodyWithGuard<T> {
 
 /// Keeps `held` alive until the response has been sent or abandoned.
 pub(crate) fn hold(reply: Reply, held: impl Send + Unpin + 'static) -> Reply {
+    if reply.body().is_end_stream() {
+        return reply;
+    }
     reply.map(|body| axum::body::Body::new(BodyWithGuard { body, held: Some(held) }))
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use http::Method;
 
+use super::handlers::erased::{self, SharedHandler};
 use super::handlers::page;
 use super::handlers::{
     admin, api_v1, cluster, delete, groups, lifecycle, members, otlp, push, scrape, usage,
@@ -14,11 +15,10 @@ use super::routing::Permission::{
     Admin, DeleteJob, DeleteSelected, Public, PushJob, PushNamed, Read, ReadGroups,
 };
 use super::routing::{Route, RouteSpec, Slot, url};
-use super::state::AppState;
 use crate::settings::Settings;
 use crate::telemetry::Handler;
 
-pub(super) type Routes = Vec<Route<Arc<AppState>>>;
+pub(super) type Routes = Vec<Route<SharedHandler>>;
 
 const GET: Method = Method::GET;
 const HEAD: Method = Method::HEAD;
@@ -35,7 +35,7 @@ pub(super) fn table(settings: &Settings) -> Routes {
     if settings.otlp_enable {
         let at = exact(prefix);
         let spec = RouteSpec::new(PushNamed).changes("otlp").counted(Handler::Push);
-        routes.push(Route::new(POST, at(OTLP_PATH), otlp::export, spec.slot(Slot::None)));
+        routes.push(route(POST, at(OTLP_PATH), otlp::export, spec.slot(Slot::None)));
     }
     routes.extend(lifecycle_routes(prefix));
     routes.extend(ui_routes(prefix));
@@ -44,6 +44,16 @@ pub(super) fn table(settings: &Settings) -> Routes {
         routes.extend(admin_routes(prefix));
     }
     routes
+}
+
+/// A `RouteSpec` cannot be made without a permission, so neither can a route.
+fn route(
+    method: Method,
+    pattern: Pattern,
+    handler: impl for<'r> erased::Handler<'r>,
+    spec: RouteSpec,
+) -> Route<SharedHandler> {
+    Route { method, pattern, spec, handler: Arc::new(handler) }
 }
 
 fn exact(prefix: &str) -> impl Fn(&str) -> Pattern {
@@ -57,7 +67,7 @@ fn metrics_routes(prefix: &str, telemetry_path: &str, default_job: bool) -> Rout
     let scrapes = RouteSpec { is_scrape: true, ..RouteSpec::new(ReadGroups).traced() };
     let pushes = RouteSpec::new(PushJob).changes("push").counted(Handler::Push).slot(Slot::None);
     let deletes = RouteSpec::new(DeleteJob).changes("delete").counted(Handler::Delete);
-    let mut routes = vec![Route::new(GET, scrape_path, scrape::scrape, scrapes)];
+    let mut routes = vec![route(GET, scrape_path, scrape::scrape, scrapes)];
     // The handlers reject the paths below `/sum/` that lack a writer or a group.
     let mut groups = vec![Group(format!("{prefix}/sum/"))];
     for mode in ["", "/add", "/set", "/late"] {
@@ -71,9 +81,9 @@ fn metrics_routes(prefix: &str, telemetry_path: &str, default_job: bool) -> Rout
     for pattern in groups {
         let group = || pattern.clone();
         routes.extend([
-            Route::new(PUT, group(), push::push, pushes),
-            Route::new(POST, group(), push::push, pushes),
-            Route::new(DELETE, group(), delete::delete, deletes),
+            route(PUT, group(), push::push, pushes),
+            route(POST, group(), push::push, pushes),
+            route(DELETE, group(), delete::delete, deletes),
         ]);
     }
     routes
@@ -86,18 +96,18 @@ fn lifecycle_routes(prefix: &str) -> Routes {
     let quit = RouteSpec::new(Admin).audited("quit");
     let read = RouteSpec::new(Read).slot(Slot::None);
     let mut routes = vec![
-        Route::new(GET, at("/-/metrics"), scrape::self_metrics, read),
-        Route::new(PUT, at("/-/quit"), lifecycle::quit, quit),
-        Route::new(POST, at("/-/quit"), lifecycle::quit, quit),
+        route(GET, at("/-/metrics"), scrape::self_metrics, read),
+        route(PUT, at("/-/quit"), lifecycle::quit, quit),
+        route(POST, at("/-/quit"), lifecycle::quit, quit),
         // Without the prefix, as in the Pushgateway.
-        Route::new(GET, exact("")("/-/quit"), lifecycle::quit_help, RouteSpec::new(Public)),
+        route(GET, exact("")("/-/quit"), lifecycle::quit_help, RouteSpec::new(Public)),
     ];
     let healthy = probe(Handler::Healthy);
     let ready = probe(Handler::Ready);
     // Load balancers probe with any of these methods.
     for method in [GET, HEAD, OPTIONS] {
-        routes.push(Route::new(method.clone(), at("/-/healthy"), lifecycle::health_probe, healthy));
-        routes.push(Route::new(method, at("/-/ready"), lifecycle::ready_probe, ready));
+        routes.push(route(method.clone(), at("/-/healthy"), lifecycle::health_probe, healthy));
+        routes.push(route(method, at("/-/ready"), lifecycle::ready_probe, ready));
     }
     routes
 }
@@ -108,10 +118,10 @@ fn ui_routes(prefix: &str) -> Routes {
     let page = RouteSpec::new(ReadGroups).counted(Handler::Status);
     let public = RouteSpec::new(Public);
     vec![
-        Route::new(GET, at("/"), page::status_page, page),
-        Route::new(GET, at("/status"), page::status_page, page),
-        Route::new(GET, below("/static/"), page::static_file, public.counted(Handler::Static)),
-        Route::new(GET, below("/debug/pprof/"), lifecycle::pprof, public),
+        route(GET, at("/"), page::status_page, page),
+        route(GET, at("/status"), page::status_page, page),
+        route(GET, below("/static/"), page::static_file, public.counted(Handler::Static)),
+        route(GET, below("/debug/pprof/"), lifecycle::pprof, public),
     ]
 }
 
@@ -124,14 +134,14 @@ fn api_routes(prefix: &str) -> Routes {
     let delete = RouteSpec::new(DeleteSelected).changes("delete-matching").json_errors();
     let preflight = public.counted(Handler::ApiOptions);
     vec![
-        Route::new(GET, at("status"), api_v1::status, read.counted(Handler::ApiStatus)),
-        Route::new(GET, at("metrics"), api_v1::metrics, own.counted(Handler::ApiMetrics).traced()),
-        Route::new(GET, at("cluster"), cluster::status, read.slot(Slot::None)),
-        Route::new(GET, at("usage"), usage::usage, own),
-        Route::new(GET, at("groups"), groups::list, own),
-        Route::new(DELETE, at("groups"), groups::delete, delete.counted(Handler::Delete)),
-        Route::new(OPTIONS, at("groups"), groups::deny_preflight, public),
-        Route::new(OPTIONS, Below(root.clone()), api_v1::preflight, preflight),
+        route(GET, at("status"), api_v1::status, read.counted(Handler::ApiStatus)),
+        route(GET, at("metrics"), api_v1::metrics, own.counted(Handler::ApiMetrics).traced()),
+        route(GET, at("cluster"), cluster::status, read.slot(Slot::None)),
+        route(GET, at("usage"), usage::usage, own),
+        route(GET, at("groups"), groups::list, own),
+        route(DELETE, at("groups"), groups::delete, delete.counted(Handler::Delete)),
+        route(OPTIONS, at("groups"), groups::deny_preflight, public),
+        route(OPTIONS, Below(root.clone()), api_v1::preflight, preflight),
     ]
 }
 
@@ -141,16 +151,16 @@ fn admin_routes(prefix: &str) -> Routes {
     let audited = |verb| RouteSpec::new(Admin).audited(verb).traced();
     let wipe = RouteSpec::new(Admin).changes("wipe").counted(Handler::Wipe);
     vec![
-        Route::new(PUT, at("wipe"), admin::wipe, wipe),
-        Route::new(GET, at("snapshot"), admin::snapshot, audited("snapshot").slot(Slot::Response)),
-        Route::new(PUT, at("member/add"), members::add, audited("member-add")),
-        Route::new(PUT, at("member/remove"), members::remove, audited("member-remove")),
-        Route::new(PUT, at("member/promote"), members::promote, audited("member-promote")),
-        Route::new(PUT, at("member/crash"), members::crash, audited("member-crash")),
-        Route::new(PUT, at("member/silence"), members::silence, audited("member-silence")),
-        Route::new(PUT, at("leader/transfer"), members::transfer, audited("leader-transfer")),
-        Route::new(PUT, at("upgrade/finish"), members::finish_upgrade, audited("upgrade-finish")),
-        Route::new(PUT, at("unfence"), members::unfence, audited("unfence")),
+        route(PUT, at("wipe"), admin::wipe, wipe),
+        route(GET, at("snapshot"), admin::snapshot, audited("snapshot").slot(Slot::Response)),
+        route(PUT, at("member/add"), members::add, audited("member-add")),
+        route(PUT, at("member/remove"), members::remove, audited("member-remove")),
+        route(PUT, at("member/promote"), members::promote, audited("member-promote")),
+        route(PUT, at("member/crash"), members::crash, audited("member-crash")),
+        route(PUT, at("member/silence"), members::silence, audited("member-silence")),
+        route(PUT, at("leader/transfer"), members::transfer, audited("leader-transfer")),
+        route(PUT, at("upgrade/finish"), members::finish_upgrade, audited("upgrade-finish")),
+        route(PUT, at("unfence"), members::unfence, audited("unfence")),
     ]
 }
 

@@ -8,14 +8,11 @@ pub(crate) mod url;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
-use axum::handler::Handler;
 use axum::response::Response;
 use axum::routing::{MethodFilter, any_service};
-use futures_util::future::BoxFuture;
 use http::Method;
 use tower::Service;
 
@@ -24,39 +21,16 @@ pub(super) use self::paths::{Miss, Paths, is_change, normalized, without_doubled
 pub(super) use self::pattern::Pattern;
 pub(super) use self::spec::{Permission, RouteSpec, Slot};
 
-type ResponseFuture = BoxFuture<'static, Response>;
-
-/// An axum handler with its type erased. `S` is the state that it extracts.
-pub(super) type ErasedHandler<S> = Arc<dyn Fn(Request, S) -> ResponseFuture + Send + Sync>;
-
-pub(super) fn erase<T, S>(
-    handler: impl Handler<T, S, Future = ResponseFuture>,
-) -> ErasedHandler<S> {
-    Arc::new(move |request, state| handler.clone().call(request, state))
-}
-
 /// One line of the route table.
-pub(super) struct Route<S> {
+pub(super) struct Route<H> {
     pub(super) method: Method,
     pub(super) pattern: Pattern,
     pub(super) spec: RouteSpec,
-    pub(super) handler: ErasedHandler<S>,
-}
-
-impl<S> Route<S> {
-    /// A `RouteSpec` cannot be made without a permission, so neither can a route.
-    pub(super) fn new<T>(
-        method: Method,
-        pattern: Pattern,
-        handler: impl Handler<T, S, Future = ResponseFuture>,
-        spec: RouteSpec,
-    ) -> Route<S> {
-        Route { method, pattern, spec, handler: erase(handler) }
-    }
+    pub(super) handler: H,
 }
 
 /// The methods and paths of these routes.
-pub(super) fn paths<S>(route_prefix: &str, routes: &[Route<S>]) -> Paths {
+pub(super) fn paths<H>(route_prefix: &str, routes: &[Route<H>]) -> Paths {
     let routes = routes.iter().map(|route| (route.method.clone(), route.pattern.clone()));
     Paths::new(route_prefix, routes.collect())
 }
@@ -64,19 +38,19 @@ pub(super) fn paths<S>(route_prefix: &str, routes: &[Route<S>]) -> Paths {
 /// A router that sends each route's requests to `service(route)`, and all others to `unmatched`.
 ///
 /// Of two routes for the same method and path, the first wins.
-pub(super) fn router<S, T>(
-    routes: &[Route<S>],
-    service: impl Fn(&Route<S>) -> T,
+pub(super) fn router<H, T>(
+    routes: &[Route<H>],
+    service: impl Fn(&Route<H>) -> T,
     unmatched: &T,
 ) -> Router
 where
     T: Service<Request, Response = Response, Error = Infallible> + Clone + Send + Sync + 'static,
     T::Future: Send,
 {
-    let mut by_path = BTreeMap::<String, Vec<&Route<S>>>::new();
+    let mut by_path = BTreeMap::<String, Vec<&Route<H>>>::new();
     for route in routes {
         // axum picks the path first and then the method, so a path also needs the wildcards above it.
-        let covers = |other: &&Route<S>| {
+        let covers = |other: &&Route<H>| {
             let is_wildcard = !matches!(other.pattern, Pattern::Exact(_));
             other.pattern == route.pattern
                 || (is_wildcard && other.pattern.matches(route.pattern.root().as_bytes()))

@@ -8,7 +8,6 @@ mod tally;
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use axum::response::IntoResponse as _;
 use tokio::time::Instant;
 
@@ -38,19 +37,17 @@ const NEEDS_TTL: &str = "with --otlp.group-by=service.instance.id every process 
                          --ttl.default or a rule in --ttl.config.file";
 
 /// Handles an export, and responds once all its changes are committed.
-pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -> ApiResult<Reply> {
+pub(crate) async fn export(state: &SharedState, ctx: &mut RequestContext) -> ApiResult<Reply> {
     let Some(rules) = &state.options.otlp else { return Ok(reply::not_found()) };
     let encoding = body_encoding(&ctx.head.headers)?;
     let headers = schedule::from_headers(&ctx.head.headers)?;
     // The previous release replaces by default, and the two rules must not alternate in one series.
     let format = ctx.log_format(&state.replica).await?;
     let sum_cumulative = rules.sum_cumulative.unwrap_or(format >= BatchFormat::V7);
-    let mut body = ctx.exchange.body.lock().await;
-    let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
-    ctx.waited += body.waited;
+    let encoded = spans::end_step(Span::child_of_current("read body"), ctx.read_body().await)?;
     let deadline = ctx.write_deadline();
     let pending = PendingExport {
-        state: Arc::clone(&state),
+        state: Arc::clone(state),
         group_by: rules.group_by.clone(),
         sum_cumulative,
         format,
@@ -59,11 +56,11 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
         audit: LineHandle::current(),
     };
     // The changes stay in memory until they are committed, so the lease is held until then.
-    let (translated, _lease) = parse_body(&state, pending, encoded, deadline).await?;
+    let (translated, _lease) = parse_body(state, pending, encoded, deadline).await?;
     let Translated { mut resources, ids, elapsed } = translated;
     // A huge export may have used up its time, and so would each of its retries.
-    let deadline = deadline.max(ctx.deadline_in(elapsed.min(ctx.exchange.timeout)));
-    let commit = Commit { state: &state, headers, ids, deadline };
+    let deadline = deadline.max(ctx.deadline_in(elapsed.min(ctx.timeout)));
+    let commit = Commit { state, headers, ids, deadline };
     if rules.group_by.has_instance() {
         for resource in &mut resources {
             commit.require_ttl(resource);
@@ -72,10 +69,10 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
     audit::update_current(|line| line.set_id(ids.addition(0).0));
     let mut tally = Tally::default();
     tally.hides_other_jobs = !ctx.caller.may_read_all();
-    tally.peer = Some(ctx.exchange.peer);
+    tally.peer = Some(ctx.peer);
     commit.additions(resources, &mut tally).await?;
     commit.failures(&mut tally).await?;
-    Ok(respond(&state, &ctx, encoding, tally))
+    Ok(respond(state, ctx, encoding, tally))
 }
 
 /// Commits the changes of one export.
@@ -182,7 +179,7 @@ fn respond(state: &AppState, ctx: &RequestContext, encoding: Encoding, tally: Ta
 fn report_partial_success(ctx: &RequestContext, points: u64, reason: &str) {
     let reason = redact::without_values(reason);
     let err = &*shorten(&reason, REFUSAL_BYTES_LOGGED);
-    let logged_source = ctx.exchange.peer;
+    let logged_source = ctx.peer;
     let path = ctx.head.uri.path();
     warn_about_client!(logged_source, path, "OTLP points rejected", %logged_source, points, err);
     Span::current().set_text("quorumgate.refusal", err);

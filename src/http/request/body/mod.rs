@@ -344,19 +344,15 @@ impl BodyReader {
         Ok(frame)
     }
 
-    /// Releases slot and memory, and drains the unread body so that the client can read the response.
+    /// Drains the unread body, so that the client can read the response.
     /// Holds `in_progress` until then, or the arriving bytes would count as the next request.
-    pub(crate) fn finish(&mut self, in_progress: impl Send + 'static) {
-        self.slot = None;
-        self.received = Received::One(Bytes::new());
-        self.held = self.bodies.hold_nothing();
-        let has_ended = self.has_ended();
-        let mut body = std::mem::take(&mut self.body);
+    pub(crate) fn finish(self, in_progress: &(impl Clone + Send + 'static)) {
         // A client that still waits for `100 Continue` will not send the body.
-        if has_ended || self.expects_continue || self.aborted {
+        if self.has_ended() || self.expects_continue || self.aborted {
             return;
         }
-        let bytes_max = self.bodies.limits.body_bytes;
+        let mut body = self.body;
+        let (bytes_max, in_progress) = (self.bodies.limits.body_bytes, in_progress.clone());
         let discard = async move {
             let _in_progress = in_progress;
             let mut frames = 0_usize;
