@@ -18,4 +18,6 @@ pub(crate) use budget::{
 };
 pub(crate) use levels::Limit;
 pub(crate) use monitor::{Monitor, limit_arenas, measured_capacity, next_shortage};
-pub(crate) use writes::{is_held, is_running_out, make_room, wait_for_readers, wait_for_room};
+pub(crate) use writes::{
+    is_running_out, large_job_bytes, make_room, wait_for_readers, wait_for_room,
+};

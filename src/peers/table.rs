@@ -144,6 +144,11 @@ impl PeerTable {
         self.members.lock().values().filter_map(MemberHealth::recent).any(condition)
     }
 
+    /// The least `large_job_bytes` in the recent responses of the members.
+    pub(crate) fn large_job_bytes(&self) -> Option<u64> {
+        self.members.lock().values().filter_map(|it| it.recent()?.large_job_bytes).min()
+    }
+
     /// Whether a member has responded to a probe that was sent at `since` or later.
     pub(crate) fn has_responded_since(&self, node: u64, since: Instant) -> bool {
         let members = self.members.lock();

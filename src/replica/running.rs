@@ -232,7 +232,7 @@ impl Running {
             uncommitted_ms: convert::millis(observer.uncommitted()),
             commits_slowly: status.is_leader() && outcomes.recent().is_slow,
             volume_capacity: space.capacity(),
-            held_by_readers: self.raft.machine.is_held_by_readers(),
+            large_job_bytes: self.raft.machine.large_job_bytes(),
             measured_capacity: memory::measured_capacity(),
             ..stored
         }

@@ -121,14 +121,13 @@ pub(super) fn judge_space(
 /// A scrape keeps the old values of every group that is pushed meanwhile. If a member has no more memory for
 /// them, large jobs wait until it has finished, so that neither the scrape nor a small job has to.
 pub(super) fn delay_large_jobs(
-    capacities @ Capacities { raft, table, .. }: &Capacities,
+    Capacities { raft, table, .. }: &Capacities,
     waiting: &[PendingChange],
     verdicts: &mut [Verdict],
 ) {
-    if !raft.machine.is_held_by_readers() && !table.any_reports(|it| it.held_by_readers) {
-        return;
-    }
-    let (view, small) = (raft.machine.view(), step(&capacities.smallest()));
+    let reported = [raft.machine.large_job_bytes(), table.large_job_bytes()];
+    let Some(small) = reported.into_iter().flatten().min() else { return };
+    let view = raft.machine.view();
     for (PendingChange { mutation: Mutation { change, .. }, .. }, verdict) in zip(waiting, verdicts)
     {
         let key = change.families().and_then(|_| change.key());

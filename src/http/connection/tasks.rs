@@ -67,7 +67,7 @@ impl Tasks {
         loop {
             memory::next_shortage().await;
             self.join_finished();
-            let delays_large_jobs = memory::is_held(|| true);
+            let delays_large_jobs = memory::large_job_bytes(|| true).is_some();
             for Client { task, peer, activity, delay } in self.clients.values_mut() {
                 let holds_up = held_up_by(activity).iter().copied().any(memory::is_waiting)
                     || delays_large_jobs && activity.awaits_reader.load(Relaxed);

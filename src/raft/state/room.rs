@@ -38,9 +38,9 @@ impl Machine {
         })
     }
 
-    /// See [`memory::is_held`].
-    pub(crate) fn is_held_by_readers(&self) -> bool {
-        memory::is_held(|| self.view().has_other_readers())
+    /// See [`memory::large_job_bytes`].
+    pub(crate) fn large_job_bytes(&self) -> Option<u64> {
+        memory::large_job_bytes(|| self.view().has_other_readers())
     }
 
     /// Leases memory, for which readers may first have to release older states. It blocks.

@@ -47,12 +47,12 @@ fn push_run(server: &Server, run: usize) -> Response {
 
 /// Pushes a new group in each run until that is rejected, and returns the number of groups.
 fn fill(server: &Server) -> usize {
-    fill_under(server, "runaway/run/")
+    fill_under(server, |run| format!("runaway/run/{run}"))
 }
 
-/// The same, where the number of each run follows this start of the path.
-fn fill_under(server: &Server, start: &str) -> usize {
-    let push = |run| server.send("PUT", &format!("/metrics/job/{start}{run}"), &body(run));
+/// Like [`fill`], with `group` for the job and labels of each run.
+fn fill_under(server: &Server, group: fn(usize) -> String) -> usize {
+    let push = |run| server.send("PUT", &format!("/metrics/job/{}", group(run)), &body(run));
     let mut responses = (0..1000).map(|run| (run, push(run)));
     let (runs, rejection) = responses.find(|(_, it)| it.status != 200).expect("no rejection");
     assert_rejected(&rejection, 507);

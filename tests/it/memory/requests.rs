@@ -76,24 +76,27 @@ fn a_stalled_reader_cannot_keep_a_second_state() {
 #[test]
 #[ignore = "slow"]
 fn a_long_scrape_delays_the_large_job_that_would_fill_the_memory_meanwhile() {
-    scrape_slowly_beside("runaway/run/");
+    scrape_slowly_beside(|run| format!("runaway/run/{run}"));
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_long_scrape_delays_a_crowd_like_a_large_job() {
-    scrape_slowly_beside("runaway-");
+fn a_long_scrape_delays_many_medium_jobs_like_a_large_one() {
+    scrape_slowly_beside(|run| {
+        let letter = |digit: u8| char::from(digit - b'0' + b'a');
+        format!("{}_bell", run.to_string().bytes().map(letter).collect::<String>())
+    });
 }
 
-fn scrape_slowly_beside(start: &str) {
+fn scrape_slowly_beside(group: fn(usize) -> String) {
     let server = Server::start(&[PROMISED]);
     server.send("PUT", "/metrics/job/small", "").ok_text();
-    let runs = fill_under(&server, start);
+    let runs = fill_under(&server, group);
     let mut reader = TcpStream::connect(server.addr()).unwrap();
     reader.write_all(&http::request("GET", "/metrics", &[("Connection", "close")], b"")).unwrap();
     assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
     let repeat = || {
-        let path = |run| format!("/metrics/job/{start}{run}");
+        let path = |run| format!("/metrics/job/{}", group(run));
         (0..runs).map(|run| server.send("PUT", &path(run), &body(runs + run)).status).collect()
     };
     within(128, &[&server], || {
