@@ -41,40 +41,38 @@ pub(crate) enum Update {
 /// Job names that may come from one script. A crowd that fills a limit counts as one job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Crowd<'j> {
-    /// How all of its names start.
+    /// The first word with its separator. It is empty if that word has an id, or is the entire name.
     pub(crate) prefix: &'j str,
-    /// Whether they have an evident run id. That keeps `ci-main` out of the crowd of `ci-4711`.
-    pub(crate) has_id: bool,
-    /// The length of names that have only one word and no id, or else 0.
+    /// Without a prefix, the length of the first word; otherwise 0.
     pub(crate) length: usize,
+    /// Whether the names have an evident run id. That keeps `ci-main` out of the crowd of `ci-4711`.
+    pub(crate) has_id: bool,
 }
 
 impl Crowd<'_> {
-    /// More names than people choose. So many are a crowd however little they hold.
-    pub(crate) const MANY: usize = 1024;
-
-    /// An id is a word of digits, one with two digits, or one without vowels, like the suffix of a pod.
+    /// An id is a word of digits, or one with two of them. The first word needs three, unless it is
+    /// hexadecimal, because it often names a product or a host.
     pub(crate) fn of(job: &str) -> Crowd<'_> {
+        let digits = |word: &str| word.bytes().filter(u8::is_ascii_digit).count();
+        let is_id = |word: &str| digits(word) >= word.len().clamp(1, 2);
         let is_separator = |it: char| !it.is_ascii_alphanumeric();
-        let is_id = |word: &str| {
-            let digits = word.bytes().filter(u8::is_ascii_digit).count();
-            let is_suffix =
-                word.len() >= 5 && !word.bytes().any(|it| b"aeiouy".contains(&(it | 32)));
-            digits >= word.len().clamp(1, 2) || is_suffix
-        };
-        let id = job.split(is_separator).enumerate().find(|(_, word)| is_id(word));
-        let prefix = match id {
-            Some((0, id)) if id.len() >= 8 && id.bytes().all(|it| it.is_ascii_hexdigit()) => None,
-            Some((0, id)) => id.split_once(|it: char| it.is_ascii_digit()).map(|it| it.0),
-            _ => job.split_inclusive(is_separator).next().filter(|it| it.len() < job.len()),
-        };
-        let length = if id.is_none() && prefix.is_none() { job.len() } else { 0 };
-        Crowd { prefix: prefix.unwrap_or(""), has_id: id.is_some(), length }
+        let first = job.split(is_separator).next().unwrap_or(job);
+        let is_hex = first.bytes().all(|it| it.is_ascii_hexdigit());
+        let starts_with_id = digits(first) >= 3 || is_hex && is_id(first);
+        let prefix = job.split_inclusive(is_separator).next();
+        let prefix = prefix.filter(|it| *it != job && !starts_with_id).unwrap_or("");
+        let length = if prefix.is_empty() { first.len() } else { 0 };
+        Crowd { prefix, length, has_id: job.split(is_separator).any(is_id) }
     }
 
-    /// Fewer names without an id are more likely the jobs of one team.
+    /// Whether they differ at most in `has_id`. Only some random ids are evident.
+    pub(crate) fn is_akin(self, other: Crowd<'_>) -> bool {
+        (self.prefix, self.length) == (other.prefix, other.length)
+    }
+
+    /// Fewer names are more likely the jobs of one team.
     pub(crate) fn names_min(self) -> usize {
-        if self.has_id { 1 } else { 16 }
+        if self.has_id { 4 } else { 16 }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Finds the job that fills a shared limit, or the crowd of job names.
 
 use std::collections::BTreeMap;
+use std::iter::zip;
 
 use super::{JobUsage, View};
 use crate::group::model::{Crowd, Group, Shared};
@@ -14,6 +15,32 @@ pub(crate) struct Filler<'v> {
     pub(crate) percent: u64,
 }
 
+/// Some jobs, how all their names start, what they hold together, and the most that one holds.
+#[derive(Clone, Copy, Default)]
+struct Members<'v> {
+    jobs: u64,
+    prefix: &'v str,
+    sum: u64,
+    most: u64,
+}
+
+impl<'v> Members<'v> {
+    fn one(job: &'v str, held: u64) -> Members<'v> {
+        // The start of an id changes with time.
+        let prefix = Some(Crowd::of(job).prefix).filter(|it| !it.is_empty());
+        let prefix = prefix.or_else(|| job.split(|it: char| it.is_ascii_digit()).next());
+        Members { jobs: 1, prefix: prefix.unwrap_or(job), sum: held, most: held }
+    }
+
+    fn add(&mut self, other: Members<'v>) {
+        let own = if self.jobs == 0 { other.prefix } else { self.prefix };
+        let common = zip(own.chars(), other.prefix.chars()).take_while(|(a, b)| a == b);
+        self.prefix = own.get(..common.map(|it| it.0.len_utf8()).sum()).unwrap_or("");
+        (self.jobs, self.sum) = (self.jobs + other.jobs, self.sum + other.sum);
+        self.most = self.most.max(other.most);
+    }
+}
+
 impl View {
     /// Whether this job has more than `bytes`, or belongs to a crowd that fills the store.
     pub(crate) fn is_large(&self, job: &str, bytes: u64) -> bool {
@@ -21,7 +48,8 @@ impl View {
         self.job(job).is_some() && held().is_none_or(|it| it > bytes)
     }
 
-    /// The largest job, or a crowd that is larger even without its largest job.
+    /// The largest job, or a crowd that is larger even without its largest job. If those have less than a
+    /// tenth, it is all jobs together.
     ///
     /// `reserved_percent` of the use is kept free for the largest push, and counts for its job.
     pub(crate) fn filler(&self, limit: Shared, reserved_percent: u64) -> Option<Filler<'_>> {
@@ -38,15 +66,21 @@ impl View {
         };
         let largest = self.jobs().max_by_key(|job| held(job))?;
         let mut found = (largest.job(), 1, held(largest));
-        let mut crowds = BTreeMap::new();
+        let mut crowds = BTreeMap::<_, Members<'_>>::new();
         for job in self.jobs() {
-            let (jobs, sum, most) = crowds.entry(Crowd::of(job.job())).or_insert((0, 0, 0));
-            (*jobs, *sum, *most) = (*jobs + 1, *sum + held(job), held(job).max(*most));
+            crowds.entry(Crowd::of(job.job())).or_default().add(Members::one(job.job(), held(job)));
         }
-        for (crowd, (jobs, sum, most)) in crowds {
-            if jobs >= crowd.names_min() as u64 && sum - most > found.2 {
-                found = (crowd.prefix, jobs, sum);
+        crowds.retain(|crowd, members| members.jobs >= crowd.names_min() as u64);
+        for (crowd, mut members) in crowds.iter().map(|(crowd, members)| (crowd, *members)) {
+            if let Some(akin) = crowds.get(&Crowd { has_id: !crowd.has_id, ..*crowd }) {
+                members.add(*akin);
             }
+            if members.sum - members.most > found.2 {
+                found = (members.prefix, members.jobs, members.sum);
+            }
+        }
+        if found.2 < total / 10 {
+            found = ("", self.job_count(), total + reserved);
         }
         let (name, jobs, held) = found;
         Some(Filler { name, jobs, percent: (held * 100).checked_div(total + reserved)? })

@@ -42,15 +42,19 @@ impl Chunked<JobUsage> {
         total: u64,
         update: Option<Update>,
     ) -> Option<u64> {
+        const NAMES_MAX: usize = 1024;
         let own = self.get(job)?.of(limit);
         let fills = |crowd: Crowd<'_>| {
-            let near = self.iter_from(|it| it.job() < crowd.prefix).take(2 * Crowd::MANY);
-            let members = near.take_while(|it| it.job().starts_with(crowd.prefix));
-            let members = members.filter(|it| Crowd::of(it.job()) == crowd);
-            let (names, sum) =
-                members.fold((0, 0), |(names, sum), it| (names + 1, sum + it.of(limit)));
+            let near = self.iter_from(|it| it.job() < crowd.prefix).take(2 * NAMES_MAX);
+            let (mut names, mut akin, mut sum) = (0, 0, 0);
+            for job in near.take_while(|it| it.job().starts_with(crowd.prefix)) {
+                if let Some(other) = Some(Crowd::of(job.job())).filter(|it| it.is_akin(crowd)) {
+                    (names, akin, sum) =
+                        (names + usize::from(other == crowd), akin + 1, sum + job.of(limit));
+                }
+            }
             let share = total / if crowd.has_id { 3 } else { 2 };
-            names >= Crowd::MANY || names >= crowd.names_min() && sum > share
+            names >= crowd.names_min() && (akin >= NAMES_MAX || sum > share)
         };
         (update.is_some() || own > total / 24 || !fills(Crowd::of(job))).then_some(own)
     }

@@ -157,18 +157,28 @@ impl WriterQueue {
         self.jobs.by_name.get(self.jobs.first_job()?)
     }
 
-    /// From format 7 on: the largest crowd, if it is larger than the largest job even without that job. But
-    /// the crowd may be a fleet, and that job the cause of the growth: if it has pushed last, has over a
-    /// sixteenth of all baselines, and would lose at most a quarter of its own.
+    /// Whether the largest job grows by one run after another: the last push came from a writer of it that has
+    /// started since its next loss last pushed. It must have over a sixteenth of all baselines, and four
+    /// times that loss. Writers that run side by side never count, or each return would displace the next.
+    fn is_runaway(&self) -> bool {
+        self.jobs.ranks.first().zip(self.last()).is_some_and(
+            |((Reverse(own), Idle(loss)), last)| {
+                last.key.job() == loss.key.job()
+                    && last.id.started > loss.pushed_at
+                    && *own > self.baselines / 16
+                    && loss.baselines().len() as u64 <= own / 4
+            },
+        )
+    }
+
+    /// From format 7 on: the largest crowd, if it is larger than the largest job even without that job. Beside
+    /// a [runaway](Self::is_runaway), it is more likely a fleet.
     fn filling_crowd(&self, format: BatchFormat) -> Option<&Holder> {
         let (name, job) = (Crowd::of(self.crowds.first_job()?), self.jobs.first_job()?);
         let crowd = self.crowds.by_name.get(&*crowd_name(name))?;
-        let (Reverse(own), Idle(first)) = self.jobs.ranks.first()?;
-        let (own, loss) = (*own, first.baselines().len() as u64);
+        let own = self.largest_job()?.baselines;
         let others = crowd.baselines - if Crowd::of(job) == name { own } else { 0 };
-        let is_cause =
-            job == self.last()?.key.job() && own > self.baselines / 16 && loss <= own / 4;
-        (format >= BatchFormat::V7 && others > own && !is_cause).then_some(crowd)
+        (format >= BatchFormat::V7 && others > own && !self.is_runaway()).then_some(crowd)
     }
 
     /// The longest idle writer of each group of the job or crowd with the most baselines, the largest group
@@ -182,16 +192,17 @@ impl WriterQueue {
     /// largest group of the largest job. So that exited writers cannot displace a live group, the longest
     /// idle one of that job takes precedence if it is less [active](Activity). So does the longest idle of
     /// all, unless that job has over a quarter of all baselines. From format 7 on, that writer also stands in
-    /// for a crowd if the growth comes from one of very many jobs, whose names may have nothing in common.
+    /// for a crowd if many other jobs, whose names may have nothing in common, have most of the baselines.
     pub(crate) fn next_to_evict(&self, format: BatchFormat) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
         let of_job = [job.largest.first().map(|it| &it.1), job.idle.first()];
         let of_all = self.ends.first().filter(|_| job.baselines <= self.baselines / 4);
-        let is_one_of_many = format >= BatchFormat::V7
-            && self.jobs.by_name.len() >= Crowd::MANY
-            && self.jobs.first_job()? != self.last()?.key.job();
+        let has_many_others = format >= BatchFormat::V7
+            && self.jobs.by_name.len() > 32
+            && job.baselines < self.baselines / 2
+            && !self.is_runaway();
         let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
-        let of_crowd = of_crowd.or_else(|| of_all.filter(|_| is_one_of_many));
+        let of_crowd = of_crowd.or_else(|| self.ends.first().filter(|_| has_many_others));
         let candidates = [of_crowd].into_iter().chain(of_job).chain([of_all]).flatten();
         candidates.map(|it| &it.0).min_by_key(|it| self.activity(it))
     }

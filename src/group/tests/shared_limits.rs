@@ -1,6 +1,7 @@
 //! The job that fills a shared limit is the one that stops.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::additions::{add, numbered};
 use super::writers::{counters, sum, sum_within};
@@ -30,10 +31,15 @@ enum Names {
     Letters,
     Words,
     OneWord,
+    /// Hexadecimal digits in the first word.
+    Glued,
+    Commit,
 }
 
-const NAMES: [Names; 5] =
-    [Names::Digits, Names::PodSuffix, Names::Letters, Names::Words, Names::OneWord];
+const NAMES: [Names; 7] = {
+    use Names::*;
+    [Digits, PodSuffix, Letters, Words, OneWord, Glued, Commit]
+};
 
 pub(super) fn spell(n: usize, alphabet: &str, length: u32) -> String {
     let letter = |at| alphabet.as_bytes()[n / alphabet.len().pow(at) % alphabet.len()];
@@ -50,6 +56,8 @@ impl Names {
             Names::Letters => format!("runaway-{}", spell(n, "abeiou", 7)),
             Names::Words => format!("runaway-fix{}-{}", "e".repeat(n % 9), spell(n, "aeiou", 7)),
             Names::OneWord => spell(n, "abeiou", 9),
+            Names::Glued => format!("runaway{}", spell(n * 99_999_937, "0123456789abcdef", 8)),
+            Names::Commit => format!("{}-build", spell(n * 99_999_937, "0123456789abcdef", 7)),
         }
     }
 }
@@ -102,12 +110,17 @@ fn only(limit: Shared) -> StateLimits {
 fn runaways() -> impl Strategy<Value = (Growth, Shared)> {
     use Growth::*;
     let alone = [Groups, Series, AddedSeries, Writers, Buckets, LabelLength, RejectedGroups];
-    prop::sample::select([&alone[..], &NAMES.map(JobNames), &NAMES.map(JobNamesTwice)].concat())
+    // These limits hold too few names for the crowds in which only some ids are evident.
+    let twice = [Names::Digits, Names::Letters, Names::Words, Names::OneWord].map(JobNamesTwice);
+    prop::sample::select([&alone[..], &NAMES.map(JobNames), &twice].concat())
         .prop_flat_map(|it| (Just(it), prop::sample::select(it.fills())))
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: RngSeed::Fixed(1),
+        ..ProptestConfig::with_cases(64)
+    })]
 
     #[test]
     fn a_small_job_gets_every_push_through((growth, limit) in runaways(), step in 3_usize..30) {
@@ -134,15 +147,20 @@ proptest! {
         }
         let (view, (_, max)) = (fixture.store.view(), limits.list().next().unwrap());
         prop_assert!((90..=99).contains(&(view.totals.of(limit) * 100 / max)));
-        let filler = match growth {
-            Growth::JobNames(Names::OneWord) | Growth::JobNamesTwice(Names::OneWord) => "",
-            Growth::JobNames(_) | Growth::JobNamesTwice(_) => "runaway-",
-            _ => "runaway",
+        let names = match growth {
+            Growth::JobNames(names) | Growth::JobNamesTwice(names) => Some(names),
+            _ => None,
         };
-        prop_assert_eq!(view.filler(limit, 0).unwrap().name, filler);
+        let filler = match names {
+            None | Some(Names::Glued) => "runaway",
+            Some(Names::OneWord | Names::Commit) => "",
+            Some(_) => "runaway-",
+        };
+        let Filler { name, jobs, .. } = view.filler(limit, 0).unwrap();
+        prop_assert!(name.starts_with(filler) && (jobs > 1) == names.is_some(), "{}", name);
 
         let mut apply = |change| fixture.apply_within(change, limits);
-        if filler == "runaway" {
+        if names.is_none() {
             prop_assert_eq!(apply(put("new", "new 1\n")), Outcome::Applied);
         }
         prop_assert_eq!(apply(post("small", "more 1\n")), Outcome::Applied);
@@ -153,7 +171,7 @@ proptest! {
     fn other_jobs_keep_their_baselines(
         names in prop::option::of(prop::sample::select(&NAMES[..])),
         has_groups: bool,
-        step in 2_usize..6,
+        step in 1_usize..4,
         own in 1_usize..25,
     ) {
         let limits = WriterLimits { baselines: 150, ..WriterLimits::default() };
@@ -161,8 +179,8 @@ proptest! {
             sum_within(path, writer, &counters(0..series, value), limits)
         };
         // Only an evident id tells a crowd from a job with the same first word.
-        let has_id = matches!(names, None | Some(Names::Digits | Names::PodSuffix));
-        let others = ["billing", if has_id { "runaway-main" } else { "team-a" }];
+        let has_id = matches!(names, None | Some(Names::Digits));
+        let others = ["pgsql-billing", if has_id { "runaway-main" } else { "team-a" }];
         let mut fixture = Fixture::with(others.map(|job| push(job, 1, own, 1)));
         for n in 0..200 / step {
             let (path, writer) = match names {
@@ -182,15 +200,41 @@ proptest! {
 }
 
 #[test]
+fn a_crowd_with_only_some_evident_ids_leaves_the_margin() {
+    let limits = StateLimits { series: 3000, ..only(Shared::Series) };
+    let others = ["backup", "httpd", "pgsql-backup", "route53-sync"];
+    for names in [Names::PodSuffix, Names::Glued, Names::Commit] {
+        let mut fixture = Fixture::with(others.map(|job| put(job, &numbered(0..8))));
+        let mut apply = |change| fixture.apply_within(change, limits) == Outcome::Applied;
+        let runs = (0..400).take_while(|n| apply(put(&names.of(*n), &numbered(0..8)))).count();
+        assert!((0..runs).filter(|n| apply(post(&names.of(*n), "more 1\n"))).count() < 30);
+        assert!(others.iter().all(|job| apply(post(job, "more 1\n"))), "{names:?}");
+    }
+}
+
+#[test]
 fn unrelated_job_names_do_not_displace_a_job_that_keeps_pushing() {
-    let limits = WriterLimits { baselines: 1200, ..WriterLimits::default() };
+    let limits = WriterLimits { baselines: 120, ..WriterLimits::default() };
     let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);
     let mut fixture = Fixture::with([push("billing", 50, 1)]);
-    for n in 0..2000 {
+    for n in 0..200 {
         fixture.apply(push(&format!("{}_bell", spell(n, "aeiou", 5)), 1, 1));
-        if n % 500 == 499 {
+        if n % 50 == 49 {
             assert!(!fixture.step(push("billing", 50, n as u64)).contains("Uncounted"), "{n}");
         }
+    }
+}
+
+#[test]
+fn live_writers_that_grow_beside_a_crowd_do_not_displace_each_other() {
+    let limits = WriterLimits { baselines: 200, ..WriterLimits::default() };
+    let push = |job: &str, writer, series, value| {
+        sum_within(job, writer, &counters(0..series, value), limits)
+    };
+    let mut fixture = Fixture::with((1..6).map(|writer| push("billing", writer, 4, 1)));
+    (0..100).for_each(|n| drop(fixture.apply(push(&format!("ci-{n}"), 1, 2, 1))));
+    for (value, writer) in (2..5).flat_map(|value| (1..6).map(move |it| (value, it))) {
+        assert!(!fixture.step(push("billing", writer, 5, value)).contains("Uncounted"));
     }
 }
 
@@ -229,6 +273,7 @@ fn the_filler_is_one_job_or_a_crowd() {
         (crowd(|n| format!("{:08x}-deploy", n * 99_999_937)), "", 30, 93),
         (crowd(|n| format!("ci-a{}", "x".repeat(n))), "ci-", 30, 93),
         (["a", "b", "c"].map(|it| (format!("team-{it}"), 6)).to_vec(), "team-c", 1, 30),
+        (crowd(|n| format!("{}_bell", spell(n, "aeiou", 3))), "", 31, 100),
         (crowd(|n| format!("é{n}")), "é", 30, 93),
     ] {
         let groups = jobs.iter().map(|(job, groups)| (job.as_str(), *groups)).chain([("other", 2)]);

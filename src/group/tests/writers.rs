@@ -1,6 +1,7 @@
 //! Cumulative writers. Entries are one second apart, and the writer `n` starts at `n` ns.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -169,7 +170,12 @@ fn a_growing_job_does_not_displace_a_fleet_of_similar_names() {
     let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
     let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
     let mut fixture = Fixture::with((0..36).map(|n| push(&format!("shard-{n}"), 0, 1)));
-    (1..40).for_each(|writer| drop(fixture.apply(push("busy", writer, 1))));
+    for _ in 1..40 {
+        let Change::Addition(mut run) = push("busy", 0, 1) else { panic!("no addition") };
+        let sources = Arc::make_mut(&mut run).sources.as_mut().unwrap();
+        sources.writers[0].started = UnixNanos(fixture.next.cast_signed() * SECOND);
+        fixture.apply(Change::Addition(run));
+    }
     assert!(!fixture.step(push("shard-0", 0, 2)).contains("Uncounted"));
 }
 
