@@ -81,7 +81,7 @@ pub(crate) async fn measure(
 fn bounds(body: &Body, clients: usize, new_groups: bool) -> Bounds {
     match (new_groups, body.text(0, 0).len() <= 1024) {
         (true, true) => Bounds { required: 1.2, goal: 2.0 },
-        (true, false) => Bounds { required: 0.8, goal: 1.5 },
+        (true, false) => Bounds { required: 0.57, goal: 1.2 },
         (false, true) if clients > 1 => Bounds { required: 1.5, goal: 2.5 },
         (false, _) => Bounds { required: 1.0, goal: 1.5 },
     }

@@ -50,8 +50,9 @@ struct PutRequest {
     value: Bytes,
 }
 
+/// Any message whose fields are not needed.
 #[derive(Clone, PartialEq, prost::Message)]
-struct PutResponse {}
+struct Empty {}
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct RangeRequest {
@@ -68,9 +69,6 @@ struct RangeResponse {
     #[prost(bytes = "bytes", repeated, tag = "2")]
     kvs: Vec<Bytes>,
 }
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct StatusRequest {}
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct StatusResponse {
@@ -94,7 +92,7 @@ pub(crate) struct Client(Grpc<Channel>);
 
 impl Client {
     pub(crate) fn new(channel: Channel) -> Client {
-        Client(Grpc::new(channel).max_decoding_message_size(64 << 20))
+        Client(Grpc::new(channel).max_decoding_message_size(usize::MAX))
     }
 
     async fn call<Q, A>(&mut self, path: &'static str, request: Q) -> Result<A, Status>
@@ -114,7 +112,7 @@ impl Client {
 
     pub(crate) async fn put(&mut self, key: Bytes, value: Bytes) -> Result<(), Status> {
         let request = PutRequest { key, value };
-        let put = self.call::<_, PutResponse>("/etcdserverpb.KV/Put", request).await;
+        let put = self.call::<_, Empty>("/etcdserverpb.KV/Put", request).await;
         put.map(drop)
     }
 
@@ -125,10 +123,25 @@ impl Client {
         Ok(response.kvs.iter().map(Bytes::len).sum())
     }
 
+    pub(crate) async fn delete(&mut self, key: Bytes, range_end: Bytes) -> Result<(), Status> {
+        let request = RangeRequest { key, range_end };
+        self.call::<_, Empty>("/etcdserverpb.KV/DeleteRange", request).await.map(drop)
+    }
+
+    /// Downloads a backup.
+    pub(crate) async fn snapshot(&mut self) -> Result<(), Status> {
+        self.0.ready().await.map_err(|err| Status::from_error(Box::new(err)))?;
+        let path = PathAndQuery::from_static("/etcdserverpb.Maintenance/Snapshot");
+        let (request, codec) = (tonic::Request::new(Empty {}), ProstCodec::<_, Empty>::default());
+        let mut blocks = self.0.server_streaming(request, path, codec).await?.into_inner();
+        while blocks.message().await?.is_some() {}
+        Ok(())
+    }
+
     /// Whether the member is the leader, and its term. `None` if it knows no leader.
     pub(crate) async fn leader_status(&mut self) -> Option<(bool, u64)> {
         let path = "/etcdserverpb.Maintenance/Status";
-        let response = self.call::<_, StatusResponse>(path, StatusRequest {}).await.ok()?;
+        let response = self.call::<_, StatusResponse>(path, Empty {}).await.ok()?;
         let header = response.header?;
         (response.leader != 0).then_some((response.leader == header.member_id, header.raft_term))
     }

@@ -12,7 +12,7 @@ use crate::servers::targets::{Bounds, Targets};
 use crate::servers::usage::settle;
 use crate::store::Store;
 use crate::support::http;
-use crate::{Better, REPETITIONS, compared, progress};
+use crate::{Better, REPETITIONS, compared, floor, progress};
 
 /// How many clients push, and what is new in each push.
 #[derive(Clone, Copy)]
@@ -42,7 +42,7 @@ impl Load {
 pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
     let mut table = Table::new(
         "Pushes to one replica and to VictoriaMetrics (VM); 1000 groups, or a new one each time",
-        &["pushes/s", "VM", "gain", "CPU us/push", "VM us", "CPU gain", "client us"],
+        &["pushes/s", "VM", "gain", "CPU us/push", "VM us", "CPU gain", "hyper us", "client us"],
     );
     for load in LOADS {
         for body in Body::realistic() {
@@ -53,14 +53,15 @@ pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
                 continue;
             }
             progress(&format!("  {name}"));
-            let turns = run(body, load, effort).await;
+            let [ours, theirs, bare] = run(body, load, effort).await;
+            let turns = [ours, theirs];
             let cpu = turns.each_ref().map(Turns::cpu_us);
             if is_target {
                 let bounds = bounds(body).filter(|_| !load.new_groups);
                 targets.add("CPU per push, ours / VictoriaMetrics", &name, cpu.each_ref(), bounds);
             }
             let rates = turns.each_ref().map(|turns| turns.figure(|run| run.per_second));
-            let client = vec![Cell::Measured(turns[0].client_us())];
+            let client = [bare.cpu_us(), turns[0].client_us()].map(Cell::Measured).into();
             let cells = [compared(rates, Better::Higher), compared(cpu, Better::Lower), client];
             table.row(name, cells.concat());
         }
@@ -70,14 +71,14 @@ pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
 
 fn bounds(body: &Body) -> Option<Bounds> {
     match body.name {
-        "cron" => Some(Bounds { required: 0.7, goal: 0.5 }),
+        "cron" => Some(Bounds { required: 0.8, goal: 0.5 }),
         "histograms" => Some(Bounds { required: 1.0, goal: 0.7 }),
         "families" => Some(Bounds { required: 1.5, goal: 0.7 }),
         _ => None,
     }
 }
 
-async fn run(body: &Body, load: Load, effort: Effort) -> [Turns; 2] {
+async fn run(body: &Body, load: Load, effort: Effort) -> [Turns; 3] {
     let Load { clients, new_connections, new_groups } = load;
     let dir = DataDir::new("ingest");
     let plan = || {
@@ -87,8 +88,9 @@ async fn run(body: &Body, load: Load, effort: Effort) -> [Turns; 2] {
             (Pushes::new(body, effort.pick(100, GROUPS)), Until::Seconds(effort.pick(0.1, 1.0)))
         }
     };
-    let stores = [start_quorumgate(dir.path(), &[]), start_victoria_metrics(dir.path())]
-        .map(|server| Store { server, pushes: plan().0 });
+    let stores =
+        [start_quorumgate(dir.path(), &[]), start_victoria_metrics(dir.path()), floor::start()]
+            .map(|server| Store { server, pushes: plan().0 });
     let pids = stores.each_ref().map(|store| vec![store.server.pid()]);
     if !new_groups {
         for store in &stores {

@@ -27,6 +27,7 @@ mod additions;
 mod baselines;
 mod client;
 mod durable;
+mod floor;
 mod growth;
 mod ingest;
 mod many_groups;
@@ -72,6 +73,9 @@ use servers::targets::Targets;
 const REPETITIONS: usize = 3;
 
 fn main() {
+    if let Some(addr) = common::values("floor").first() {
+        return floor::serve(addr);
+    }
     let Some(effort) = Effort::from_args() else {
         println!("nothing measured: run `make bench`");
         return;

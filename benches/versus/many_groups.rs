@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -12,7 +11,7 @@ use crate::common::figure::Figure;
 use crate::common::payload::Body;
 use crate::common::table::{Cell, Table};
 use crate::common::{Effort, values};
-use crate::process::{Server, start_quorumgate};
+use crate::process::{start_etcd, start_quorumgate};
 use crate::servers::data_dir::DataDir;
 use crate::servers::etcd;
 use crate::servers::load::{Pusher, Pushes, Turns, Until};
@@ -92,11 +91,8 @@ pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
 /// Fills one etcd member with the same keys and bodies. Returns the seconds from `kill -9` until it serves
 /// a linearizable read.
 async fn restart_etcd(dir: &Path, groups: usize) -> Figure {
-    let addresses = [(free_port(), free_port())];
-    let start = || {
-        let command = etcd::member_command(Command::new(etcd::program()), &addresses, 0, dir);
-        Server::spawn("etcd", command, Some(addresses[0].0), TIMEOUT).unwrap()
-    };
+    let addresses = (free_port(), free_port());
+    let start = || start_etcd(dir, addresses);
     let mut server = start();
     let clients = vec![connect(server.addr()).await; CLIENTS];
     Pushes::new(Body::named("cron"), groups).run(clients, Until::Pushes(groups)).await;
@@ -108,7 +104,7 @@ async fn restart_etcd(dir: &Path, groups: usize) -> Figure {
 }
 
 /// Returns a client as soon as the member serves a read.
-async fn connect(addr: SocketAddr) -> etcd::Client {
+pub(crate) async fn connect(addr: SocketAddr) -> etcd::Client {
     let (endpoint, started) = (Endpoint::from_shared(format!("http://{addr}")), Instant::now());
     let mut client = etcd::Client::new(endpoint.unwrap().tcp_nodelay(true).connect_lazy());
     while let Err(status) = client.range(path(0).into(), Bytes::new()).await {

@@ -1,10 +1,12 @@
 //! Starts quorumgate and its peers with their data on a real disk.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use crate::common::payload::Body;
+use crate::servers::etcd;
 use crate::support::process::program;
 use crate::support::pushgateway::Pushgateway;
 use crate::support::replica::replica_command;
@@ -47,6 +49,12 @@ pub(crate) fn start_pushgateway(dir: &Path, checks: Checks) -> Server {
         command.arg("--push.disable-consistency-check");
     }
     Server::spawn("the Pushgateway", command, Some(addr), TIMEOUT).unwrap()
+}
+
+/// Starts one etcd member with these client and peer addresses.
+pub(crate) fn start_etcd(dir: &Path, addresses: (SocketAddr, SocketAddr)) -> Server {
+    let command = etcd::member_command(Command::new(etcd::program()), &[addresses], 0, dir);
+    Server::spawn("etcd", command, Some(addresses.0), TIMEOUT).unwrap()
 }
 
 /// Starts `VictoriaMetrics` with its default settings and its data in `dir`.

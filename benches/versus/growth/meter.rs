@@ -13,9 +13,9 @@ use crate::support::http;
 use crate::support::process::memory;
 
 pub(super) const TIMEOUT: Duration = Duration::from_mins(10);
-/// The pause between the pushes of the small job, and between looks at a tool.
+/// The pause between the pushes of the small job.
 const PAUSE: Duration = Duration::from_millis(10);
-const REPETITIONS: usize = 21;
+pub(super) const REPETITIONS: usize = 21;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cost {
@@ -42,27 +42,46 @@ pub(super) fn send(to: SocketAddr, line: &str, headers: &[(&str, &str)], body: &
     response.body
 }
 
-fn alone(server: &Server, work: impl FnOnce()) -> Cost {
-    let pid = server.pid();
-    wait_until_idle(pid);
-    // This resets the peak.
-    std::fs::write(format!("/proc/{pid}/clear_refs"), "5").unwrap();
-    let before = Cpu::read(pid);
-    work();
-    wait_until_idle(pid);
-    Cost { cpu_ms: 1e3 * Cpu::read(pid).since(before), ..Cost::so_far(pid) }
+/// Measures a server from one idle moment to the next.
+pub(super) struct Meter {
+    pid: u32,
+    before: Cpu,
 }
 
-/// The median cost of a short operation. `prepare` and `work` get the number of the repetition.
-pub(super) fn short(server: &Server, prepare: impl Fn(usize), work: impl Fn(usize)) -> Cost {
-    let (mut cpu, mut peak_mib) = (Figure::default(), 0.0);
-    for number in 0..REPETITIONS {
-        prepare(number);
-        let cost = alone(server, || work(number));
-        cpu.add(cost.cpu_ms);
-        peak_mib = cost.peak_mib.max(peak_mib);
+impl Meter {
+    pub(super) fn start(server: &Server) -> Meter {
+        let pid = server.pid();
+        wait_until_idle(pid);
+        // This resets the peak.
+        std::fs::write(format!("/proc/{pid}/clear_refs"), "5").unwrap();
+        Meter { pid, before: Cpu::read(pid) }
     }
-    Cost { cpu_ms: cpu.median(), peak_mib, wait_ms: None }
+
+    pub(super) fn stop(self) -> Cost {
+        wait_until_idle(self.pid);
+        Cost { cpu_ms: 1e3 * Cpu::read(self.pid).since(self.before), ..Cost::so_far(self.pid) }
+    }
+}
+
+/// The median CPU time, with the highest peak.
+pub(super) fn median(samples: &[Cost]) -> Cost {
+    let cpu_ms = samples.iter().map(|it| it.cpu_ms).collect::<Figure>().median();
+    Cost {
+        cpu_ms,
+        peak_mib: samples.iter().map(|it| it.peak_mib).fold(0.0, f64::max),
+        wait_ms: None,
+    }
+}
+
+/// The cost of a short operation. `prepare` and `work` get the number of the repetition.
+pub(super) fn short(server: &Server, prepare: impl Fn(usize), work: impl Fn(usize)) -> Cost {
+    let sample = |number| {
+        prepare(number);
+        let meter = Meter::start(server);
+        work(number);
+        meter.stop()
+    };
+    median(&(0..REPETITIONS).map(sample).collect::<Vec<_>>())
 }
 
 /// The cost of a long operation, which includes that of the small job's pushes.
@@ -81,16 +100,15 @@ pub(super) fn long_after(server: &Server, begin: impl FnOnce(), work: impl FnOnc
             std::thread::sleep(PAUSE);
         }
     };
-    let cost = alone(server, || {
-        begin();
-        std::thread::scope(|scope| {
-            scope.spawn(push);
-            let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(work));
-            is_over.store(true, Relaxed);
-            result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        });
+    let meter = Meter::start(server);
+    begin();
+    std::thread::scope(|scope| {
+        scope.spawn(push);
+        let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(work));
+        is_over.store(true, Relaxed);
+        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     });
-    Cost { wait_ms: Some(longest.as_secs_f64() * 1e3), ..cost }
+    Cost { wait_ms: Some(longest.as_secs_f64() * 1e3), ..meter.stop() }
 }
 
 /// Runs a tool, and returns its own cost as of shortly before its exit.
@@ -100,7 +118,8 @@ pub(super) fn tool(command: &mut Command) -> Cost {
     // A process that has exited has no memory, but keeps its CPU time until it is reaped.
     while let Some(kib) = peak_kib(child.id()) {
         peak_mib = kib / 1024.0;
-        std::thread::sleep(PAUSE);
+        // Some tools exit after a few milliseconds.
+        std::thread::sleep(Duration::from_millis(1));
     }
     let cpu_ms = 1e3 * Cpu::read(child.id()).total();
     assert!(child.wait().unwrap().success(), "{command:?}");

@@ -1,5 +1,6 @@
 //! Measures how the cost of each operation grows with the number of groups.
 
+mod etcd;
 mod meter;
 mod operations;
 
@@ -12,7 +13,7 @@ use operations::{
 use crate::common::figure::Figure;
 use crate::common::payload::Body;
 use crate::common::table::{Cell, Table};
-use crate::common::{Effort, is_row_selected};
+use crate::common::{Effort, is_row_selected, values};
 use crate::servers::targets::{Bounds, Targets, base_program};
 use crate::support::process::program;
 use crate::{many_groups, progress};
@@ -50,36 +51,48 @@ fn longest_wait(costs: &Costs) -> f64 {
     costs.iter().filter_map(|it| it.1.wait_ms).fold(0.0, f64::max)
 }
 
+/// Measures one store in each product, and adds its rows to the table. Returns our costs.
+async fn add_rows(table: &mut Table, trial: Trial<'_>, has_pushgateway: bool) -> Costs {
+    let Trial { shape, groups, .. } = trial;
+    let case = format!("{groups} of {}", shape.body.name);
+    progress(&format!("  {case}"));
+    let costs = trial.run().await;
+    let pushgateway =
+        if has_pushgateway { of_pushgateway(shape, groups).await } else { Vec::new() };
+    let peers = [pushgateway, etcd::of_etcd(shape, groups).await];
+    for (name, Cost { cpu_ms, peak_mib, wait_ms }) in &costs {
+        let theirs = peers.each_ref().map(|peer| find(peer, name).map(|it| it.cpu_ms));
+        let values = [Some(*cpu_ms), Some(*peak_mib), *wait_ms, theirs[0], theirs[1]];
+        let texts = values.map(|it| it.map_or_else(|| "-".to_owned(), |it| format!("{it:.2}")));
+        // The entire table takes an hour.
+        progress(&format!("    {name}: {}", texts.join(" ")));
+        let cell = |it: Option<f64>| {
+            it.map_or_else(
+                || Cell::Text(String::new()),
+                |it| Cell::Measured(Figure::from_iter([it])),
+            )
+        };
+        table.row(format!("{case}: {name}"), values.map(cell).into());
+    }
+    costs
+}
+
 pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
-    let columns = ["CPU ms", "peak MiB", "longest wait of a push, ms", "Pushgateway, CPU ms"];
+    let columns =
+        ["CPU ms", "peak MiB", "longest wait of a push, ms", "Pushgateway, CPU ms", "etcd, CPU ms"];
     let mut table = Table::new("Each operation by the number of groups", &columns);
-    let sizes = effort.pick([100, 1000, 10_000], [10_000, 100_000, 1_000_000]);
+    let largest = values("groups")
+        .pop()
+        .map_or_else(|| effort.pick(10_000, 1_000_000), |it| it.parse().unwrap());
+    let sizes = [largest / 100, largest / 10, largest];
     let shapes =
         [Shape { body: Body::named("cron").clone(), path: many_groups::path }, pipelines()];
     let (ours, base) = (program(), base_program());
     for shape in shapes.iter().filter(|it| is_row_selected(it.body.name)) {
         let (case, mut by_size) = (shape.body.name, Vec::new());
         for groups in sizes {
-            progress(&format!("  {groups} groups of {case}"));
-            let costs = Trial { program: &ours, shape, groups }.run().await;
-            let theirs =
-                if groups < sizes[2] { of_pushgateway(shape, groups).await } else { Vec::new() };
-            for (name, Cost { cpu_ms, peak_mib, wait_ms }) in &costs {
-                let values = [
-                    Some(*cpu_ms),
-                    Some(*peak_mib),
-                    *wait_ms,
-                    find(&theirs, name).map(|it| it.cpu_ms),
-                ];
-                let cell = |it: Option<f64>| {
-                    it.map_or_else(
-                        || Cell::Text(String::new()),
-                        |it| Cell::Measured(Figure::from_iter([it])),
-                    )
-                };
-                table.row(format!("{groups} of {case}: {name}"), values.map(cell).into());
-            }
-            by_size.push(costs);
+            let trial = Trial { program: &ours, shape, groups };
+            by_size.push(add_rows(&mut table, trial, groups < sizes[2]).await);
         }
         add_ratios(targets, case, &by_size);
         let Some(base) = &base else { continue };

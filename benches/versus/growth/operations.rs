@@ -18,6 +18,10 @@ use crate::support::{http, wait_for};
 /// The costs by the names of the operations.
 pub(super) type Costs = Vec<(&'static str, Cost)>;
 
+pub(super) const PUT: &str = "PUT";
+pub(super) const LIST_ALL: &str = "list all groups";
+pub(super) const BACKUP: &str = "backup, at the server";
+pub(super) const WIPE: &str = "wipe";
 pub(super) const DELETE_ONE: &str = "delete one group by selector";
 pub(super) const LIST_ONE: &str = "list one group by selector";
 pub(super) const SCRAPE_ONE: &str = "first scrape of one job";
@@ -26,25 +30,44 @@ pub(super) const CRASH_RESTART: &str = "restart after kill -9 under load";
 pub(super) const RESTORE: &str = "ctl snapshot restore";
 pub(super) const IMPORT: &str = "import, at the server";
 
-const CLIENTS: usize = 64;
-const FLAGS: [&str; 4] = [
+pub(super) const CLIENTS: usize = 64;
+const FLAGS: [&str; 5] = [
     "--limits.groups=2000000",
     "--limits.series=100000000",
     "--limits.state-bytes=16GiB",
     "--web.enable-admin-api",
+    "--otlp.enable",
 ];
 const PROTOBUF: &str =
     "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited";
+const DELETE_RUN: &str = "DELETE /api/v1/groups?match[]=job='ci',run='#'";
+const EXPORT: &str = r#"{"resourceMetrics": [{
+    "resource": {"attributes": [{"key": "service.name", "value": {"stringValue": "otlp"}}]},
+    "scopeMetrics": [{"metrics": [{"name": "queue", "gauge": {"dataPoints": [{"asInt": 1}]}}]}]}]}"#;
+
+/// The tools that only call a server, after the names of their rows. Those include the server's CPU time.
+const TOOLS: [(&str, &str); 9] = [
+    ("ctl status", "ctl status"),
+    ("ctl check", "ctl check"),
+    ("ctl digest", "ctl digest"),
+    ("ctl usage", "ctl usage"),
+    ("ctl metrics", "ctl metrics"),
+    ("ctl group list", "ctl group list"),
+    ("ctl group delete, one group", "ctl group delete job='ci',run='0'"),
+    ("push", "push --job=tool tool.prom"),
+    ("run", "run --job=tool -- true"),
+];
 
 /// A name, the request's method and target, in which `#` is the number of the repetition, and whether the
 /// Pushgateway has it too. Each finds the group `{job="ci",run="#"}`.
-const SHORT: [(&str, &str, bool); 10] = [
-    ("PUT", "PUT /metrics/job/ci/run/#", true),
+const SHORT: [(&str, &str, bool); 11] = [
+    (PUT, "PUT /metrics/job/ci/run/#", true),
     ("POST", "POST /metrics/job/ci/run/#", true),
     ("delete one group by path", "DELETE /metrics/job/ci/run/#", true),
     ("addition", "POST /add/metrics/job/added", false),
+    ("setting a series", "POST /set/metrics/job/set", false),
     ("cumulative push", "POST /sum/1700000000-#/metrics/job/summed", false),
-    (DELETE_ONE, "DELETE /api/v1/groups?match[]=job='ci',run='#'", false),
+    (DELETE_ONE, DELETE_RUN, false),
     (LIST_ONE, "GET /api/v1/groups?match[]=job='ci',run='#'", false),
     (SCRAPE_ONE, "GET /metrics?match[]=job='ci',run!='x#'", false),
     ("usage of one job", "GET /api/v1/usage?job=ci", false),
@@ -58,7 +81,7 @@ const READS: [(&str, &str, (&str, &str), bool); 11] = [
     ("first protobuf scrape", "/metrics", ("Accept", PROTOBUF), true),
     ("/api/v1/metrics", "/api/v1/metrics", ("Accept", "*/*"), true),
     ("first scrape of a shard", "/metrics?shards=2&shard=0", ("Accept", "*/*"), false),
-    ("list all groups", "/api/v1/groups", ("Accept", "*/*"), false),
+    (LIST_ALL, "/api/v1/groups", ("Accept", "*/*"), false),
     (
         "list by regular expression",
         "/api/v1/groups?match[]=instance=~'.*77'",
@@ -79,6 +102,11 @@ fn requests(server: &Server, is_ours: bool) -> Costs {
     };
     for (name, line, _) in SHORT.into_iter().filter(|it| is_ours || it.2) {
         costs.push((name, short(server, |n| call(SHORT[0].1, n), |n| call(line, n))));
+    }
+    if is_ours {
+        let json = [("Content-Type", "application/json")];
+        let export = |_| drop(send(addr, "POST /v1/metrics", &json, EXPORT.as_bytes()));
+        costs.push(("OTLP export", short(server, |_| (), export)));
     }
     for (name, target, header, _) in READS.into_iter().filter(|it| is_ours || it.3) {
         let read = || drop(send(addr, &format!("GET {target}"), &[header], b""));
@@ -151,6 +179,16 @@ impl Trial<'_> {
         let mut store = fill(self.start(&dir, &flags), self.shape, self.groups).await;
         let filling = started.elapsed();
         let mut costs = requests(&store.server, true);
+        let addr = store.server.addr();
+        let delete_one_by_one = || {
+            for line in (1..6).map(|it| DELETE_RUN.replace('#', &it.to_string())) {
+                send(addr, &line, &[], b"");
+            }
+        };
+        costs.push((
+            "delete five groups by selector, in turn",
+            long(&store.server, delete_one_by_one),
+        ));
         costs.extend(self.tools(&store.server, &dir));
 
         stop(store.server);
@@ -179,7 +217,7 @@ impl Trial<'_> {
             .extend([("catch-up, at the leader", leader), ("catch-up, at the follower", follower)]);
         for (name, line) in [
             ("delete a sixteenth by selector", "DELETE /api/v1/groups?match[]=instance=~'.*7'"),
-            ("wipe", "PUT /api/v1/admin/wipe"),
+            (WIPE, "PUT /api/v1/admin/wipe"),
         ] {
             costs.push((name, long(&server, || drop(send(server.addr(), line, &[], b"")))));
         }
@@ -189,8 +227,21 @@ impl Trial<'_> {
     }
 
     fn tools(&self, server: &Server, dir: &DataDir) -> Costs {
+        let endpoint = format!("http://{}", server.addr());
+        std::fs::write(dir.path().join("tool.prom"), "tool 1\n").unwrap();
+        let with_server = |(name, words): (_, &str)| {
+            let (mut command, mut own) =
+                (Command::new(std::path::absolute(self.program).unwrap()), None);
+            command
+                .args(words.split(' '))
+                .env("QUORUMGATE_ENDPOINT", &endpoint)
+                .current_dir(dir.path());
+            let cost = long(server, || own = Some(tool(&mut command)));
+            let Cost { cpu_ms, peak_mib, .. } = own.unwrap();
+            (name, Cost { cpu_ms: cost.cpu_ms + cpu_ms, peak_mib, ..cost })
+        };
+        let callers = TOOLS.map(with_server);
         let file = dir.path().join("backup").display().to_string();
-        let [_, list] = self.remote(server, "group list");
         let [backup, save] = self.remote(server, &format!("snapshot save {file}"));
         let inspect = self.ctl("snapshot inspect", &file);
         let empty = DataDir::new("growth-empty");
@@ -199,15 +250,15 @@ impl Trial<'_> {
         let other = self.start(&empty, &[]);
         let [imported, import] = self.remote(&other, &format!("group import {file}"));
         assert!(stored(other.addr()) > Some(self.groups));
-        vec![
-            ("ctl group list", list),
-            ("backup, at the server", backup),
+        let others = [
+            (BACKUP, backup),
             ("ctl snapshot save", save),
             ("ctl snapshot inspect", inspect),
             (RESTORE, restore),
             (IMPORT, imported),
             ("ctl group import", import),
-        ]
+        ];
+        [&callers[..], &others].concat()
     }
 
     /// The replica is paused until all groups are due.
