@@ -192,14 +192,16 @@ impl WriterQueue {
     /// largest group of the largest job. So that exited writers cannot displace a live group, the longest
     /// idle one of that job takes precedence if it is less [active](Activity). So does the longest idle of
     /// all, unless that job has over a quarter of all baselines. From format 7 on, that writer also stands in
-    /// for a crowd if many other jobs, whose names may have nothing in common, have most of the baselines.
+    /// for a crowd if many other jobs, whose names may have nothing in common, have most of the baselines:
+    /// three quarters, if the largest job has pushed last.
     pub(crate) fn next_to_evict(&self, format: BatchFormat) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
         let of_job = [job.largest.first().map(|it| &it.1), job.idle.first()];
         let of_all = self.ends.first().filter(|_| job.baselines <= self.baselines / 4);
+        let has_pushed = self.jobs.first_job()? == self.last()?.key.job();
         let has_many_others = format >= BatchFormat::V7
             && self.jobs.by_name.len() > 32
-            && job.baselines < self.baselines / 2
+            && job.baselines < self.baselines / if has_pushed { 4 } else { 2 }
             && !self.is_runaway();
         let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
         let of_crowd = of_crowd.or_else(|| self.ends.first().filter(|_| has_many_others));

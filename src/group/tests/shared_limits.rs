@@ -226,6 +226,16 @@ fn unrelated_job_names_do_not_displace_a_job_that_keeps_pushing() {
 }
 
 #[test]
+fn a_large_writer_that_grows_does_not_displace_many_small_jobs() {
+    let limits = WriterLimits { baselines: 120, ..WriterLimits::default() };
+    let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);
+    let name = |n| format!("{}_bell", spell(n, "aeiou", 3));
+    let mut fixture = Fixture::with((0..40).map(|n| push(&name(n), 2, 1)));
+    fixture.apply(push("runaway", 45, 1));
+    assert!(!fixture.step(push(&name(0), 2, 2)).contains("Uncounted"));
+}
+
+#[test]
 fn live_writers_that_grow_beside_a_crowd_do_not_displace_each_other() {
     let limits = WriterLimits { baselines: 200, ..WriterLimits::default() };
     let push = |job: &str, writer, series, value| {
