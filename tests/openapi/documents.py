@@ -33,8 +33,9 @@ def paths_of(pattern: str, function: str) -> list[str]:
 
 def route_table() -> Iterator[str]:
     for function in (ROOT / "src/http/routes/mod.rs").read_text(encoding="utf-8").split("fn "):
-        routes = re.findall(r"Route::new\(\s*([^,]+),\s*([^,]+),", function)
-        assert len(routes) == function.count("Route::"), f"cannot read every route of {function.split('(')[0]}"
+        routes = re.findall(r"\broute\(\s*([\w.()]+),\s*([^,]+),", function)
+        calls = re.findall(r"\broute\(", function.partition("{")[2])
+        assert len(routes) == len(calls), f"cannot read every route of {function.split('(')[0]}"
         for method, pattern in routes:
             methods = [method] if method.isupper() else re.findall(r"for method in \[(.*?)\]", function)[0].split(", ")
             yield from (f"{one} {path}" for one in methods for path in paths_of(pattern, function))
