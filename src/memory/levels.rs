@@ -42,6 +42,17 @@ impl Limit {
         self.0 - self.reserve() / 8 * 3
     }
 
+    /// The state bytes above which a job counts as large at this use, if it is above that level. Only jobs of
+    /// up to 8 KiB may take memory beyond [`Limit::for_entries`].
+    pub(crate) fn large_job_bytes(self, used: u64) -> Option<u64> {
+        let percent_left =
+            |start: u64, end: u64| (100 * end.saturating_sub(used) / (end - start).max(1)).min(100);
+        let (level, end) = (self.for_large_jobs(), self.for_entries());
+        let large = end.saturating_sub(used) / 200 * percent_left(level, end);
+        let tiny = (8 << 10) * percent_left(end, end.midpoint(self.for_readers())) / 100;
+        (used >= level).then_some(large.max(tiny))
+    }
+
     /// Above this, even committed entries wait for a while.
     pub(crate) fn for_entries(self) -> u64 {
         self.0 - self.reserve() / 4

@@ -49,15 +49,11 @@ pub(crate) fn make_room(bytes: u64) -> Lease {
 }
 
 /// If readers keep so much of older states that large jobs should copy no more of them: the state bytes from
-/// which a job is large. That falls with the memory that is left, so that many medium jobs cannot take it all.
+/// which a job is large. That falls with the memory that is left, so that many smaller jobs cannot take it
+/// all, and is 0 before entries would have to wait for the readers.
 pub(crate) fn large_job_bytes(has_readers: impl FnOnce() -> bool) -> Option<u64> {
-    const TINY_BYTES: u64 = 8 << 10;
-    let (level, end) = (limit().for_large_jobs(), limit().for_entries());
-    let is_held = ASSUMED.load(Relaxed) > level && (level..limit().0).contains(&resident());
-    (is_held && has_readers()).then(|| {
-        let left = end.saturating_sub(resident());
-        (left / 200 * (100 * left / (end - level).max(1))).max(TINY_BYTES)
-    })
+    let is_held = ASSUMED.load(Relaxed) > limit().for_large_jobs() && resident() < limit().0;
+    limit().large_job_bytes(resident()).filter(|_| is_held && has_readers())
 }
 
 /// Waits until there is room for what is leased, or no reader keeps a copy of the state. New reads wait

@@ -79,22 +79,39 @@ fn a_long_scrape_delays_the_large_job_that_would_fill_the_memory_meanwhile() {
     scrape_slowly_beside(|run| format!("runaway/run/{run}"));
 }
 
+fn unrelated_job(run: usize) -> String {
+    let letter = |digit: u8| char::from(digit - b'0' + b'a');
+    format!("{}_bell", run.to_string().bytes().map(letter).collect::<String>())
+}
+
 #[test]
 #[ignore = "slow"]
 fn a_long_scrape_delays_many_medium_jobs_like_a_large_one() {
-    scrape_slowly_beside(|run| {
-        let letter = |digit: u8| char::from(digit - b'0' + b'a');
-        format!("{}_bell", run.to_string().bytes().map(letter).collect::<String>())
-    });
+    scrape_slowly_beside(unrelated_job);
+}
+
+/// Starts a scrape, and returns a function that reads it with these pauses between blocks of 1 MiB.
+fn slow_scrape(server: &Server, pause: Duration) -> impl FnOnce(&dyn Fn()) + use<> {
+    let mut reader = TcpStream::connect(server.addr()).unwrap();
+    reader.write_all(&http::request("GET", "/metrics", &[("Connection", "close")], b"")).unwrap();
+    assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
+    move |between| {
+        let (mut block, mut last) = (Vec::new(), Vec::new());
+        while (&mut reader).take(1 << 20).read_to_end(&mut block).unwrap() > 0 {
+            last = std::mem::take(&mut block);
+            between();
+            std::thread::park_timeout(pause);
+        }
+        assert!(last.ends_with(b"0\r\n\r\n"), "the scrape was cut off");
+    }
 }
 
 fn scrape_slowly_beside(group: fn(usize) -> String) {
     let server = Server::start(&[PROMISED]);
     server.send("PUT", "/metrics/job/small", "").ok_text();
     let runs = fill_under(&server, group);
-    let mut reader = TcpStream::connect(server.addr()).unwrap();
-    reader.write_all(&http::request("GET", "/metrics", &[("Connection", "close")], b"")).unwrap();
-    assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
+    // At about 10 MB/s, the scrape takes 9 s.
+    let scrape = slow_scrape(&server, Duration::from_millis(100));
     let repeat = || {
         let path = |run| format!("/metrics/job/{}", group(run));
         (0..runs).map(|run| server.send("PUT", &path(run), &body(runs + run)).status).collect()
@@ -102,17 +119,42 @@ fn scrape_slowly_beside(group: fn(usize) -> String) {
     within(128, &[&server], || {
         std::thread::scope(|scope| {
             let repeated = scope.spawn(repeat);
-            // At about 10 MB/s, the scrape takes 9 s.
-            let (mut block, mut last) = (Vec::new(), Vec::new());
-            while (&mut reader).take(1 << 20).read_to_end(&mut block).unwrap() > 0 {
-                last = std::mem::take(&mut block);
-                server.send("PUT", "/metrics/job/small", "").ok_text();
-                std::thread::park_timeout(Duration::from_millis(100));
-            }
-            assert!(last.ends_with(b"0\r\n\r\n"), "the scrape was cut off");
+            scrape(&|| drop(server.send("PUT", "/metrics/job/small", "").ok_text()));
             let statuses: Vec<_> = repeated.join().unwrap();
             assert!(statuses.iter().all(|it| [200, 503].contains(it)), "{statuses:?}");
             assert_eq!(statuses.last(), Some(&200));
+        });
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_long_scrape_outlasts_thousands_of_tiny_jobs() {
+    const CLIENTS: usize = 8;
+    let server = Server::start(&[PROMISED]);
+    // Each client continues until the first 507, which also ends the jobs that exist.
+    let push_all = |round: usize| {
+        let push = |run: usize| {
+            let body = format!("work{{id=\"{}\"}} 1\n", format!("{round}{run:09}").repeat(600));
+            server.send("PUT", &format!("/metrics/job/{}", unrelated_job(run)), &body).status
+        };
+        std::thread::scope(|scope| {
+            for first in 0..CLIENTS {
+                let statuses = (first..).step_by(CLIENTS).map(push);
+                scope.spawn(|| {
+                    let mut statuses = statuses.take_while(|it| *it != 507);
+                    assert_eq!(statuses.find(|it| ![200, 503].contains(it)), None);
+                });
+            }
+        });
+    };
+    push_all(0);
+    // At about 3 MB/s, the scrape takes longer than a response may make the log wait.
+    let scrape = slow_scrape(&server, Duration::from_millis(330));
+    within(128, &[&server], || {
+        std::thread::scope(|scope| {
+            scope.spawn(|| push_all(1));
+            scrape(&|| ());
         });
     });
 }
