@@ -92,7 +92,7 @@ impl GroupStore {
         let before = self.totals;
         let (outcome, remarks) = self.apply_change(header, mutation);
         self.charge_push(&mutation.change, &outcome, &before);
-        self.limit_baselines(header.format, &mutation.change);
+        self.limit_baselines(header.format, &mutation.change, before.writers);
         (outcome, remarks)
     }
 

@@ -37,7 +37,9 @@ impl GroupStore {
         self.dirty.mark_group(group);
         self.deadline_queue.remove(group);
         self.totals.aggregated -= u64::from(group.is_aggregated);
+        let created = group.created_at();
         change(group);
+        self.writer_queue.redate(group, created);
         self.totals.aggregated += u64::from(group.is_aggregated);
         let written = pushed.len() + TIME_FAMILIES.len();
         self.write_families(group, pushed, &removed);

@@ -144,17 +144,23 @@ impl GroupStore {
         Some(self.writer_queue.first().filter(|_| !retention.is_zero())?.pushed_at.plus(retention))
     }
 
-    /// Enforces the limit on baselines that a cumulative push carries.
-    pub(super) fn limit_baselines(&mut self, format: BatchFormat, change: &Change) {
+    /// Enforces the limit on baselines that a cumulative push carries. `writers` is their number before it.
+    pub(super) fn limit_baselines(&mut self, format: BatchFormat, change: &Change, writers: u64) {
         if let Change::Addition(addition) = change
             && let Some(Sources { series, limits, .. }) = &addition.sources
             && limits.baselines > 0
         {
             let most = series.len() + EXTRA_EVICTIONS;
+            let is_new = self.totals.writers > writers
+                && self.writer_queue.last().is_some_and(|it| !it.may_be_forgotten);
             self.forget_writers_while(most, |store| {
                 let queue =
                     (store.totals.baselines > limits.baselines).then_some(&store.writer_queue)?;
-                if format >= BatchFormat::V6 { queue.next_to_evict(format) } else { queue.first() }
+                if format >= BatchFormat::V6 {
+                    queue.next_to_evict(format, is_new)
+                } else {
+                    queue.first()
+                }
             });
         }
     }
@@ -169,7 +175,7 @@ impl GroupStore {
         };
         let others = queue.of_filler(self.totals.format).take(GROUPS_SEARCHED);
         queue
-            .next_to_evict(self.totals.format)
+            .next_to_evict(self.totals.format, false)
             .into_iter()
             .chain(others)
             .find(|it| it.pushed_at <= until && can_go(it))

@@ -8,6 +8,7 @@ mod families;
 mod filler;
 mod group_items;
 mod groups;
+mod holders;
 mod index;
 mod items;
 mod mask;

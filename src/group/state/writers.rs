@@ -1,7 +1,7 @@
 //! Orders the cumulative writers of all groups by their last push, and encodes them as items.
 
-use std::cmp::{Ordering, Reverse};
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use prost::encoding::{WireType, encode_key};
 
 use super::group_items::item_key;
 use super::groups::GroupMemory;
+use super::holders::{Ages, Holder, Idle, Ranking, set};
 use crate::exposition::wire::{Fields, put_delimited};
 use crate::group::model::{Baseline, BatchFormat, Crowd, Group, GroupingKey, Writer, WriterId};
 use crate::pb::v1;
@@ -18,67 +19,6 @@ use crate::time::clock::UnixNanos;
 pub(super) const WRITER: u8 = b'w';
 /// The field `StoredWriter.values`. The generated code would make an allocation for each value.
 const VALUES: u32 = 5;
-
-/// The number of baselines of a group or a job, and the writer that it forgets first.
-type Rank = (Reverse<u64>, Idle);
-
-/// The groups with writers of one job, or of one crowd of jobs.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Holder {
-    baselines: u64,
-    /// Only counted for a crowd.
-    jobs: usize,
-    largest: BTreeSet<Rank>,
-    /// The longest idle writer of each group.
-    idle: BTreeSet<Idle>,
-}
-
-impl Holder {
-    fn rank(&self, jobs_min: usize) -> Option<Rank> {
-        let (_, first) = self.largest.first().filter(|_| self.jobs >= jobs_min)?;
-        Some((Reverse(self.baselines), first.clone()))
-    }
-
-    fn set(&mut self, group @ (Reverse(count), first): &Rank, is_ranked: bool) {
-        if is_ranked {
-            self.baselines += count;
-            self.idle.insert(first.clone());
-            self.largest.insert(group.clone());
-        } else {
-            self.baselines -= count;
-            self.idle.remove(first);
-            self.largest.remove(group);
-        }
-    }
-}
-
-/// Holders by their names, and by their ranks.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Ranking {
-    by_name: BTreeMap<Box<str>, Holder>,
-    ranks: BTreeSet<Rank>,
-}
-
-impl Ranking {
-    /// Changes the holder `name`, which has a rank from `jobs_min` on.
-    fn update(&mut self, name: &str, jobs_min: usize, change: impl FnOnce(&mut Holder)) {
-        let (name, mut holder) =
-            self.by_name.remove_entry(name).unwrap_or_else(|| (name.into(), Holder::default()));
-        if let Some(before) = holder.rank(jobs_min) {
-            self.ranks.remove(&before);
-        }
-        change(&mut holder);
-        self.ranks.extend(holder.rank(jobs_min));
-        if !holder.idle.is_empty() {
-            self.by_name.insert(name, holder);
-        }
-    }
-
-    /// The name of a job of the largest holder.
-    fn first_job(&self) -> Option<&str> {
-        Some(self.ranks.first()?.1.0.key.job())
-    }
-}
 
 /// How likely a writer has exited, judged by the last push of any writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,6 +37,7 @@ pub(crate) struct WriterQueue {
     jobs: Ranking,
     /// By [`crowd_name`].
     crowds: Ranking,
+    ages: Ages,
     baselines: u64,
     /// By [`Writer::work`].
     large: BTreeSet<(u64, Idle)>,
@@ -129,13 +70,20 @@ impl WriterQueue {
             crowd.set(&rank, is_ranked);
             crowd.jobs = crowd.jobs + self.jobs.by_name.len() - jobs_before;
         });
-        if is_ranked {
-            self.baselines += count;
-            self.ends.extend([first, last]);
-        } else {
-            self.baselines -= count;
-            self.ends.remove(&first);
-            self.ends.remove(&last);
+        self.ages.set((group.created_at(), rank), is_ranked);
+        self.baselines = if is_ranked { self.baselines + count } else { self.baselines - count };
+        set(&mut self.ends, first, is_ranked);
+        set(&mut self.ends, last, is_ranked);
+    }
+
+    /// An import or a corrected clock can change when a ranked group was created.
+    pub(crate) fn redate(&mut self, group: &Group, before: UnixNanos) {
+        if group.created_at() != before
+            && let Some([first, _]) = self.ends_of(group)
+        {
+            let rank = (Reverse(group.baseline_count()), first);
+            self.ages.set((before, rank.clone()), false);
+            self.ages.set((group.created_at(), rank), true);
         }
     }
 
@@ -157,56 +105,70 @@ impl WriterQueue {
         self.jobs.by_name.get(self.jobs.first_job()?)
     }
 
-    /// Whether the largest job grows by one run after another: the last push came from a writer of it that has
-    /// started since its next loss last pushed. It must have over a sixteenth of all baselines, and four
-    /// times that loss. Writers that run side by side never count, or each return would displace the next.
-    fn is_runaway(&self) -> bool {
-        self.jobs.ranks.first().zip(self.last()).is_some_and(
-            |((Reverse(own), Idle(loss)), last)| {
-                last.key.job() == loss.key.job()
-                    && last.id.started > loss.pushed_at
-                    && *own > self.baselines / 16
-                    && loss.baselines().len() as u64 <= own / 4
-            },
-        )
+    /// Whether the largest job grows by one writer after another, so that it loses in place of a crowd. It
+    /// must have pushed last, and have over a sixteenth of all baselines and four times its next loss. The
+    /// last writer must have started since that loss last pushed, or be new and yet have started before the
+    /// `crowds_loss` did. Other writers may run side by side, and each return would displace the next.
+    fn is_runaway(&self, crowds_loss: Option<&Idle>, is_new: bool) -> bool {
+        let Some(((Reverse(own), Idle(loss)), last)) = self.jobs.ranks.first().zip(self.last())
+        else {
+            return false;
+        };
+        let is_backdated = is_new && crowds_loss.is_some_and(|it| last.id.started < it.0.pushed_at);
+        last.key.job() == loss.key.job()
+            && (last.id.started > loss.pushed_at || is_backdated)
+            && *own > self.baselines / 16
+            && loss.baselines().len() as u64 <= own / 4
     }
 
-    /// From format 7 on: the largest crowd, if it is larger than the largest job even without that job. Beside
-    /// a [runaway](Self::is_runaway), it is more likely a fleet.
-    fn filling_crowd(&self, format: BatchFormat) -> Option<&Holder> {
+    /// The largest crowd, if it is larger than the largest job even without that job.
+    fn largest_crowd(&self) -> Option<&Holder> {
         let (name, job) = (Crowd::of(self.crowds.first_job()?), self.jobs.first_job()?);
         let crowd = self.crowds.by_name.get(&*crowd_name(name))?;
         let own = self.largest_job()?.baselines;
-        let others = crowd.baselines - if Crowd::of(job) == name { own } else { 0 };
-        (format >= BatchFormat::V7 && others > own && !self.is_runaway()).then_some(crowd)
+        (crowd.baselines - if Crowd::of(job) == name { own } else { 0 } > own).then_some(crowd)
+    }
+
+    /// The loss of many small jobs, whose names may have nothing in common. They must have most baselines:
+    /// three quarters, if the largest job has pushed last. New names cause their growth, so the younger half
+    /// of the groups loses, as long as it has a quarter of all baselines.
+    fn of_small_jobs(&self) -> Option<&Idle> {
+        let has_pushed = self.jobs.first_job()? == self.last()?.key.job();
+        let most = self.baselines / if has_pushed { 4 } else { 2 };
+        let young = &self.ages.young;
+        let idle = if young.baselines >= self.baselines / 4 { &young.idle } else { &self.ends };
+        (self.jobs.by_name.len() > 32 && self.largest_job()?.baselines < most)
+            .then(|| idle.first())?
     }
 
     /// The longest idle writer of each group of the job or crowd with the most baselines, the largest group
     /// first.
     pub(crate) fn of_filler(&self, format: BatchFormat) -> impl Iterator<Item = &Arc<Writer>> {
-        let filler = self.filling_crowd(format).or_else(|| self.largest_job());
+        let has_crowds = format >= BatchFormat::V7 && !self.is_runaway(None, false);
+        let filler = self.largest_crowd().filter(|_| has_crowds).or_else(|| self.largest_job());
         filler.into_iter().flat_map(|it| &it.largest).map(|(_, it)| &it.0)
     }
 
-    /// The writer to forget next: the longest idle one of a [crowd](Self::filling_crowd), or else that of the
-    /// largest group of the largest job. So that exited writers cannot displace a live group, the longest
-    /// idle one of that job takes precedence if it is less [active](Activity). So does the longest idle of
-    /// all, unless that job has over a quarter of all baselines. From format 7 on, that writer also stands in
-    /// for a crowd if many other jobs, whose names may have nothing in common, have most of the baselines:
-    /// three quarters, if the largest job has pushed last.
-    pub(crate) fn next_to_evict(&self, format: BatchFormat) -> Option<&Arc<Writer>> {
+    /// The writer to forget next; `is_new` says that the last writer has never pushed before. It is the
+    /// longest idle one of the first of these, unless that of a later one is less [active](Activity), so that
+    /// exited writers cannot displace a live group:
+    ///
+    /// 1. from format 7 on, and without a [runaway](Self::is_runaway): the
+    ///    [largest crowd](Self::largest_crowd), or else [many small jobs](Self::of_small_jobs);
+    /// 2. the largest group of the largest job;
+    /// 3. that job;
+    /// 4. all jobs, unless that job has over a quarter of all baselines.
+    pub(crate) fn next_to_evict(&self, format: BatchFormat, is_new: bool) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
-        let of_job = [job.largest.first().map(|it| &it.1), job.idle.first()];
-        let of_all = self.ends.first().filter(|_| job.baselines <= self.baselines / 4);
-        let has_pushed = self.jobs.first_job()? == self.last()?.key.job();
-        let has_many_others = format >= BatchFormat::V7
-            && self.jobs.by_name.len() > 32
-            && job.baselines < self.baselines / if has_pushed { 4 } else { 2 }
-            && !self.is_runaway();
-        let of_crowd = self.filling_crowd(format).and_then(|it| it.idle.first());
-        let of_crowd = of_crowd.or_else(|| self.ends.first().filter(|_| has_many_others));
-        let candidates = [of_crowd].into_iter().chain(of_job).chain([of_all]).flatten();
-        candidates.map(|it| &it.0).min_by_key(|it| self.activity(it))
+        let of_crowd =
+            self.largest_crowd().map_or_else(|| self.of_small_jobs(), |it| it.idle.first());
+        let candidates = [
+            of_crowd.filter(|_| format >= BatchFormat::V7 && !self.is_runaway(of_crowd, is_new)),
+            job.largest.first().map(|it| &it.1),
+            job.idle.first(),
+            self.ends.first().filter(|_| job.baselines <= self.baselines / 4),
+        ];
+        candidates.into_iter().flatten().map(|it| &it.0).min_by_key(|it| self.activity(it))
     }
 
     pub(crate) fn activity(&self, writer: &Writer) -> Activity {
@@ -225,9 +187,9 @@ impl WriterQueue {
         self.ends.last().map(|it| &it.0)
     }
 
-    /// The memory of the holders. Each has two tree nodes, however few groups it has.
+    /// The memory of the holders and the ages. Each holder has two tree nodes, however few groups it has.
     pub(super) fn memory(&self) -> u64 {
-        (self.jobs.by_name.len() + self.crowds.by_name.len()) as u64 * 520
+        ((self.jobs.by_name.len() + self.crowds.by_name.len()) * 520 + self.ages.len() * 64) as u64
     }
 
     pub(super) fn largest_work(&self) -> u64 {
@@ -238,33 +200,6 @@ impl WriterQueue {
 fn crowd_name(Crowd { prefix, has_id, length }: Crowd<'_>) -> String {
     format!("{}{length} {prefix}", u8::from(has_id))
 }
-
-/// A writer, ordered by the time of its last push, but first by its group if `BY_GROUP`.
-#[derive(Debug, Clone)]
-struct Idle<const BY_GROUP: bool = false>(Arc<Writer>);
-
-impl<const BY_GROUP: bool> Ord for Idle<BY_GROUP> {
-    fn cmp(&self, Idle(other): &Self) -> Ordering {
-        if BY_GROUP && !Arc::ptr_eq(&self.0.key, &other.key) && self.0.key != other.key {
-            return self.0.key.cmp(&other.key);
-        }
-        (self.0.pushed_at, self.0.id, &self.0.key).cmp(&(other.pushed_at, other.id, &other.key))
-    }
-}
-
-impl<const BY_GROUP: bool> PartialOrd for Idle<BY_GROUP> {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<const BY_GROUP: bool> PartialEq for Idle<BY_GROUP> {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl<const BY_GROUP: bool> Eq for Idle<BY_GROUP> {}
 
 pub(super) fn writer_key(key: &GroupingKey, id: WriterId) -> Vec<u8> {
     item_key(WRITER, key, id.to_bytes().as_flattened())

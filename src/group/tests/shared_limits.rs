@@ -34,11 +34,13 @@ enum Names {
     /// Hexadecimal digits in the first word.
     Glued,
     Commit,
+    /// Pairs of words, as Docker names its containers.
+    Unrelated,
 }
 
-const NAMES: [Names; 7] = {
+const NAMES: [Names; 8] = {
     use Names::*;
-    [Digits, PodSuffix, Letters, Words, OneWord, Glued, Commit]
+    [Digits, PodSuffix, Letters, Words, OneWord, Glued, Commit, Unrelated]
 };
 
 pub(super) fn spell(n: usize, alphabet: &str, length: u32) -> String {
@@ -58,6 +60,7 @@ impl Names {
             Names::OneWord => spell(n, "abeiou", 9),
             Names::Glued => format!("runaway{}", spell(n * 99_999_937, "0123456789abcdef", 8)),
             Names::Commit => format!("{}-build", spell(n * 99_999_937, "0123456789abcdef", 7)),
+            Names::Unrelated => format!("{}_bell", spell(n, "aeiou", 7)),
         }
     }
 }
@@ -153,7 +156,7 @@ proptest! {
         };
         let filler = match names {
             None | Some(Names::Glued) => "runaway",
-            Some(Names::OneWord | Names::Commit) => "",
+            Some(Names::OneWord | Names::Commit | Names::Unrelated) => "",
             Some(_) => "runaway-",
         };
         let Filler { name, jobs, .. } = view.filler(limit, 0).unwrap();
@@ -213,16 +216,17 @@ fn a_crowd_with_only_some_evident_ids_leaves_the_margin() {
 }
 
 #[test]
-fn unrelated_job_names_do_not_displace_a_job_that_keeps_pushing() {
+fn unrelated_job_names_displace_neither_an_older_job_nor_one_that_keeps_pushing() {
     let limits = WriterLimits { baselines: 120, ..WriterLimits::default() };
     let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);
-    let mut fixture = Fixture::with([push("billing", 50, 1)]);
-    for n in 0..200 {
-        fixture.apply(push(&format!("{}_bell", spell(n, "aeiou", 5)), 1, 1));
-        if n % 50 == 49 {
-            assert!(!fixture.step(push("billing", 50, n as u64)).contains("Uncounted"), "{n}");
+    let mut fixture = Fixture::with([push("silent", 50, 1)]);
+    for n in 0..300 {
+        fixture.apply(push(&Names::Unrelated.of(n), 1, 1));
+        if n >= 100 && n % 25 == 0 {
+            assert!(!fixture.step(push("later", 1, n as u64)).contains("Uncounted"), "{n}");
         }
     }
+    assert!(!fixture.step(push("silent", 50, 2)).contains("Uncounted"));
 }
 
 #[test]

@@ -169,14 +169,50 @@ fn a_crowd_of_job_names_loses_its_own_baselines_from_format_7_on() {
 fn a_growing_job_does_not_displace_a_fleet_of_similar_names() {
     let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
     let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
-    let mut fixture = Fixture::with((0..36).map(|n| push(&format!("shard-{n}"), 0, 1)));
-    for _ in 1..40 {
-        let Change::Addition(mut run) = push("busy", 0, 1) else { panic!("no addition") };
-        let sources = Arc::make_mut(&mut run).sources.as_mut().unwrap();
-        sources.writers[0].started = UnixNanos(fixture.next.cast_signed() * SECOND);
-        fixture.apply(Change::Addition(run));
+    // Its clock is behind; its writers share one start; each starts just before it pushes.
+    let starts: [fn(i64) -> i64; 3] = [|now| now, |_| 0, |now| now * SECOND];
+    for start in starts {
+        let mut fixture = Fixture::with((0..36).map(|n| push(&format!("shard-{n}"), 0, 1)));
+        for writer in 1..40 {
+            let at = start(fixture.next.cast_signed());
+            fixture.apply(started(push("busy", writer, 1), at));
+        }
+        assert!(!fixture.step(push("shard-0", 0, 2)).contains("Uncounted"));
     }
-    assert!(!fixture.step(push("shard-0", 0, 2)).contains("Uncounted"));
+}
+
+#[test]
+fn writers_that_start_together_beside_a_crowd_do_not_displace_each_other() {
+    let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
+    let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
+    let mut fixture = Fixture::with((0..40).map(|n| push(&format!("ci-{n}"), 0, 1)));
+    let start = fixture.next.cast_signed() * SECOND - 1;
+    for (value, writer) in (1..4).flat_map(|value| (0..12).map(move |it| (value, it))) {
+        assert!(
+            !fixture.step(started(push("billing", writer, value), start)).contains("Uncounted")
+        );
+    }
+}
+
+/// The push of a writer that has this start time, and keeps its identity.
+fn started(push: Change, nanos: i64) -> Change {
+    let Change::Addition(mut push) = push else { panic!("no addition") };
+    let id = &mut Arc::make_mut(&mut push).sources.as_mut().unwrap().writers[0];
+    *id = WriterId { started: UnixNanos(nanos), hash: id.started.0.cast_unsigned() };
+    Change::Addition(push)
+}
+
+#[test]
+fn a_corrected_clock_changes_the_age_of_a_group() {
+    let mut fixture = Fixture { next: 1_000_000, ..Fixture::new() };
+    for job in ["a", "b", "c"] {
+        fixture.step(sum(job, 1, &counter(1)));
+    }
+    let push = Mutation::new(id(0), sum("c", 1, &counter(2)));
+    let batch = Batch::new(UnixNanos(SECOND), StateLimits::default(), vec![push]);
+    fixture.store.apply_entry(fixture.next, &batch);
+    assert_eq!(fixture.store.view().groups().last().unwrap().created_at(), UnixNanos(SECOND));
+    assert_index(&fixture.store);
 }
 
 #[test]
