@@ -2,10 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use http::header::ACCEPT;
-use tokio::time::Instant;
 
 use crate::api::ServerStatus;
 use crate::ctl::Failure;
@@ -16,45 +14,17 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::render::write_samples;
 use crate::group::{Group, PUSH_TIME};
 
-/// The minimum time between two scrapes.
-const SCRAPE_INTERVAL_MIN: Duration = Duration::from_secs(2);
-/// A scrape is also reused for this multiple of its duration, so that scraping a large cluster
-/// does not dominate the import.
-const SCRAPE_INTERVAL_FACTOR: u32 = 10;
 /// Names are not escaped, so that distinct groups have distinct series.
 const TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::AllowUtf8 };
 
-/// The groups to import that no scrape of the cluster has found so far, by label set.
-pub(super) struct MissingGroups {
-    series: BTreeSet<Arc<str>>,
-    /// Until when the last scrape is reused.
-    fresh_until: Instant,
-}
-
-impl MissingGroups {
-    pub(super) fn new(series: impl Iterator<Item = Arc<str>>) -> MissingGroups {
-        MissingGroups { series: series.collect(), fresh_until: Instant::now() }
-    }
-
-    pub(super) fn contains(&self, series: &str) -> bool {
-        self.series.contains(series)
-    }
-
-    /// Scrapes the cluster, unless the last scrape is recent. Retries until `--timeout`.
-    pub(super) async fn refresh(
-        &mut self,
-        remote: &Remote,
-        server: &ServerStatus,
-    ) -> Result<(), Failure> {
-        if Instant::now() < self.fresh_until {
-            return Ok(());
-        }
-        remote.retry(async || self.scrape(remote, server).await).await
-    }
-
-    async fn scrape(&mut self, remote: &Remote, server: &ServerStatus) -> Result<(), Failure> {
-        let start = Instant::now();
-        let path = format!("{}?consistency=linearizable", server.telemetry_path());
+/// Removes the label sets of the groups that the cluster has. Retries until `--timeout`.
+pub(super) async fn remove_existing(
+    missing: &mut BTreeSet<Arc<str>>,
+    remote: &Remote,
+    server: &ServerStatus,
+) -> Result<(), Failure> {
+    let path = format!("{}?consistency=linearizable", server.telemetry_path());
+    let scrape = async || {
         let stream = remote.get(&path, &[(ACCEPT, &TEXT.content_type())]).await?;
         let mut stream = check_status(stream).await?;
         let mut in_family = false;
@@ -64,15 +34,14 @@ impl MissingGroups {
             in_family = true;
             // A push time of 0 means only failed pushes: that group has no data to lose.
             if value != "0" {
-                self.series.remove(series);
+                missing.remove(series);
             }
             false
         });
         end.await?;
-        let reuse = SCRAPE_INTERVAL_MIN.max(start.elapsed() * SCRAPE_INTERVAL_FACTOR);
-        self.fresh_until = Instant::now() + reuse;
         Ok(())
-    }
+    };
+    remote.retry(scrape).await
 }
 
 /// Parses a `push_time_seconds` sample into its label set and value.

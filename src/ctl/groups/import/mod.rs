@@ -21,7 +21,7 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 
 use self::difference::{Metrics, compare};
-use self::missing::{MissingGroups, scraped_labels};
+use self::missing::{remove_existing, scraped_labels};
 use self::pusher::Pusher;
 use crate::api::ServerStatus;
 use crate::ctl::args::Import;
@@ -32,8 +32,6 @@ use crate::exposition::name::is_legacy_label_name;
 use crate::group::{Group, GroupingKey, View};
 use crate::recovery::offline::StoredGroups;
 
-/// The minimum number of groups between two scrapes.
-const BLOCK_SIZE: usize = 1024;
 /// The number of concurrent pushes. They share the fsync of a log entry.
 const CONCURRENCY: usize = 64;
 
@@ -122,12 +120,12 @@ pub(in crate::ctl) async fn import(
 }
 
 impl Run<'_> {
-    /// Imports the groups block by block. Stops with an error if the cluster becomes unavailable.
+    /// Imports the groups. Stops with an error if the cluster becomes unavailable.
     async fn import_groups(&mut self) -> Result<(), Failure> {
         let Run { args, source: Source { view, keeps_times, .. }, server, progress, items } = self;
         let mut pushers: Vec<_> =
             (0..CONCURRENCY).map(|_| Pusher::new(args, *keeps_times)).collect();
-        let mut missing = MissingGroups::new(items.iter().map(|item| Arc::clone(&item.series)));
+        let mut missing = items.iter().map(|item| Arc::clone(&item.series)).collect();
         let mut groups: Vec<_> = view.groups().zip(items).collect();
         progress.count_to(
             if args.dry_run { "Checking groups" } else { "Importing groups" },
@@ -138,38 +136,34 @@ impl Run<'_> {
             if merges { compare(&args.remote, view).await? } else { BTreeMap::new() };
         let has_updates = args.replace || existing.values().any(|it| it.is_behind);
         let utf8_names = server.allows_utf8_names();
-        let mut can_scrape = true;
-        for block in groups.chunks_mut(BLOCK_SIZE) {
-            if args.replace && args.dry_run && can_scrape {
-                // `--replace` needs no read permission, so its dry run must work without one.
-                can_scrape = missing.refresh(&args.remote, server).await.is_ok();
-            } else if !args.replace && !merges {
-                missing.refresh(&args.remote, server).await?;
-            }
-            for (group, item) in &mut *block {
-                let mut exists = !missing.contains(&item.series);
-                if let Some(difference) = existing.remove(item.key) {
-                    (exists, item.metrics) = (!difference.is_behind, difference.metrics);
-                    if difference.has_other_totals {
-                        item.outcome = Some(Outcome::TOTALS);
-                        continue;
-                    }
-                }
-                item.outcome = if group.push_time().is_none() && !keeps_times {
-                    Some(Outcome::Skipped("no push of it has ever succeeded"))
-                } else {
-                    outcome_without_push(group, exists && !args.replace, utf8_names)
-                };
-                if item.outcome.is_none() && args.dry_run {
-                    let replaces = exists && pusher::replaces(args, group);
-                    item.outcome =
-                        Some(if replaces { Outcome::Replaces } else { Outcome::Imported });
-                }
-            }
-            progress.advance(block.iter().filter(|(_, item)| item.outcome.is_some()).count());
-            let rest = block.iter_mut().filter(|(_, item)| item.outcome.is_none());
-            push_all(&mut pushers, rest, utf8_names, || progress.advance(1)).await?;
+        if args.replace && args.dry_run {
+            // `--replace` needs no read permission, so its dry run must work without one.
+            drop(remove_existing(&mut missing, &args.remote, server).await);
+        } else if !args.replace && !merges {
+            remove_existing(&mut missing, &args.remote, server).await?;
         }
+        for (group, item) in &mut groups {
+            let mut exists = !missing.contains(&item.series);
+            if let Some(difference) = existing.remove(item.key) {
+                (exists, item.metrics) = (!difference.is_behind, difference.metrics);
+                if difference.has_other_totals {
+                    item.outcome = Some(Outcome::TOTALS);
+                    continue;
+                }
+            }
+            item.outcome = if group.push_time().is_none() && !keeps_times {
+                Some(Outcome::Skipped("no push of it has ever succeeded"))
+            } else {
+                outcome_without_push(group, exists && !args.replace, utf8_names)
+            };
+            if item.outcome.is_none() && args.dry_run {
+                let replaces = exists && pusher::replaces(args, group);
+                item.outcome = Some(if replaces { Outcome::Replaces } else { Outcome::Imported });
+            }
+        }
+        progress.advance(groups.iter().filter(|(_, item)| item.outcome.is_some()).count());
+        let rest = groups.iter_mut().filter(|(_, item)| item.outcome.is_none());
+        push_all(&mut pushers, rest, utf8_names, || progress.advance(1)).await?;
         // A series that has moved to another group conflicts until its previous group is updated. That
         // group may wait for a third, so the rejected groups are retried while their number falls.
         loop {
