@@ -69,9 +69,9 @@ impl GroupStore {
         selection: &Selection,
         keeps: impl Fn(&Group) -> bool,
     ) -> Outcome {
-        let candidates = self.groups.candidates(selection).map(|it| &**it).filter(|it| !keeps(it));
+        let candidates = self.groups.candidates(selection).filter(|it| !keeps(it));
         let found = selection.find(candidates, || true).expect("nothing stops the search");
-        let found = found.iter().filter_map(|it| self.groups.at(it.slot)).cloned().collect();
+        let found = self.groups.in_order(selection, found).cloned().collect();
         self.remove_and_report(id, RemovalCause::Selector, found);
         Outcome::Applied
     }

@@ -49,7 +49,7 @@ impl<E: Keyed> Chunked<E> {
 
     /// Removes the entry with this key and returns it.
     pub(crate) fn remove(&mut self, key: &E::Key) -> Option<E> {
-        self.remove_by(|it| it.key().cmp(key))
+        self.remove_near(&mut Hint::default(), |it| it.key().cmp(key))
     }
 
     fn find(&self, key: &E::Key) -> Option<Hint> {

@@ -250,9 +250,16 @@ impl<E: Entry> Chunked<E> {
         }
     }
 
-    /// Removes the wanted entry and returns it.
-    pub(crate) fn remove_by(&mut self, order: impl Fn(&E) -> Ordering) -> Option<E> {
-        let Hint { at, index } = self.search(order)?.ok()?;
+    /// Removes the wanted entry and returns it. Tries `hint` first and updates it.
+    pub(crate) fn remove_near(
+        &mut self,
+        hint: &mut Hint,
+        order: impl Fn(&E) -> Ordering,
+    ) -> Option<E> {
+        if self.entry(*hint).is_none_or(|it| order(it).is_ne()) {
+            *hint = self.search(order)?.ok()?;
+        }
+        let Hint { at, index } = *hint;
         let removed = self.chunk_mut(at)?.entries.remove(index);
         self.len -= 1;
         if index == 0 || removed.fills_chunk() {

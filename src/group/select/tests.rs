@@ -42,7 +42,7 @@ fn selectors_match_as_in_prometheus() {
 fn a_selection_that_names_its_jobs_visits_no_others() {
     let paths =
         ["a", "a-", "ab", "b", "c"].map(|job| (0..100).map(move |n| format!("{job}/i={n}")));
-    let view = Fixture::with(paths.into_iter().flatten().map(|it| put(&it, ""))).store.view();
+    let view = Fixture::with(paths.into_iter().flatten().rev().map(|it| put(&it, ""))).store.view();
     for (texts, visited) in [
         (&["job='a'"][..], 100),
         (&["job='c',i='7'", "job='a-'", "job='c',i=~'8.*'"], 200),
@@ -52,11 +52,12 @@ fn a_selection_that_names_its_jobs_visits_no_others() {
         (&[], 500),
     ] {
         let selection = Selection { selectors: Selector::parse_all(texts).unwrap(), before: None };
-        let candidates: Vec<_> = view.groups.candidates(&selection).map(|it| &**it).collect();
+        let candidates: Vec<_> = view.groups.candidates(&selection).collect();
         assert_eq!(candidates.len(), visited, "{texts:?}");
-        let [found, expected] = [candidates, view.groups().collect()].map(|groups| {
-            selection.find(groups, || true).unwrap().iter().map(|it| it.slot).collect::<Vec<_>>()
-        });
+        let found = selection.find(candidates, || true).unwrap();
+        let found: Vec<_> = view.groups.in_order(&selection, found).map(|it| it.slot).collect();
+        let expected = selection.find(view.groups(), || true).unwrap();
+        let expected: Vec<_> = expected.iter().map(|it| it.slot).collect();
         assert_eq!(found, expected, "{texts:?}");
     }
 }

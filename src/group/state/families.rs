@@ -120,7 +120,7 @@ impl Entry for Arc<FamilyEntry> {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Families {
     list: Chunked<Arc<FamilyEntry>>,
-    /// The names of one job mostly have the same members, so a new group has the same place in each.
+    /// The names of one job mostly have the same members, so a group has the same place in each.
     member_hint: Hint,
     /// The families of a group are put and removed in the order of their names.
     name_hint: Hint,
@@ -282,7 +282,9 @@ impl Families {
                 return [entry.kinds.widest(), None];
             }
             self.sums.change(entry, |entry| {
-                if let Some(old) = entry.members.list_mut().remove_by(order) {
+                if let Some(old) =
+                    entry.members.list_mut().remove_near(&mut self.member_hint, order)
+                {
                     entry.subtract(&old);
                 }
             })

@@ -61,12 +61,29 @@ impl Groups {
         self.sorted.iter().filter_map(|listed| self.at(listed.slot))
     }
 
-    /// The groups that `selection` can match, sorted by key. If it names its jobs, no others are visited.
+    /// The groups that `selection` can match. If it names its jobs, no others are visited. Otherwise they
+    /// come in the order of their slots: that is about their order in memory, but differs between replicas.
     pub(crate) fn candidates<'g>(
         &'g self,
         selection: &Selection,
+    ) -> impl Iterator<Item = &'g Group> {
+        let is_open = selection.jobs().contains(&None);
+        let pages = self.pages.iter().take_while(move |_| is_open);
+        let named = self.listed(selection).take_while(move |_| !is_open);
+        let all = pages.flat_map(|page| page.iter()).filter_map(|it| it.1.as_deref());
+        all.chain(named.filter_map(|listed| self.at(listed.slot).map(|it| &**it)))
+    }
+
+    /// Sorts some of those candidates by key, without reading a key.
+    pub(crate) fn in_order<'g>(
+        &'g self,
+        selection: &Selection,
+        found: Vec<&Group>,
     ) -> impl Iterator<Item = &'g Arc<Group>> {
-        self.listed(selection).filter_map(|listed| self.at(listed.slot))
+        let mut slots: Vec<_> = found.into_iter().map(|it| it.slot).collect();
+        slots.sort_unstable();
+        let listed = self.listed(selection).filter(move |it| slots.binary_search(&it.slot).is_ok());
+        listed.filter_map(|it| self.at(it.slot))
     }
 
     pub(super) fn listed<'g>(&'g self, selection: &Selection) -> impl Iterator<Item = &'g Listed> {

@@ -54,10 +54,14 @@ pub(crate) async fn delete(state: &SharedState, ctx: &mut RequestContext) -> Api
     query.check_for_deletion()?;
     ctx.caller.check_deletion(&query.selectors).map_err(ApiError::Denied)?;
     let now = reference_time(state, ctx, &query).await?;
-    // Evaluate the selectors here first: one that is too expensive would stall every replica.
     let reading = state.replica.read(Consistency::Linearizable, deadline).await?;
     let position = LogPosition::from_read(&reading);
-    let (groups, summary, deletion) = find(state, ctx, (query, now), reading.view).await?;
+    // A selection that is too expensive would stall every replica.
+    let (groups, summary, deletion) = if dry_run || query.needs_trial(now) {
+        find(state, ctx, (query, now), reading.view).await?
+    } else {
+        (Vec::new(), Summary::default(), Deletion::new(query.selection(now), &{ reading.view }))
+    };
     let summary = Summary { dry_run: Some(dry_run), ..summary };
     if let Some(groups) = dry_run.then_some(groups) {
         let rules = state.options.ttl.clone();

@@ -101,19 +101,29 @@ impl GroupQuery {
         Err(ApiError::Query(format!(r#"{why}; to select all groups, use {{job=~".+"}}"#)))
     }
 
-    /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
-    ///
+    /// Whether a deletion must find its groups before it is proposed: to time its regular expressions, or to
+    /// see which jobs it keeps.
+    pub(crate) fn needs_trial(&self, now: UnixNanos) -> bool {
+        self.keep_scheduled || !self.selection(now).is_simple()
+    }
+
     /// Only `older_than` uses `now`, the cluster's agreed time.
+    pub(crate) fn selection(&self, now: UnixNanos) -> Selection {
+        let before =
+            self.older_than.map(|age| now.minus(age)).into_iter().chain(self.pushed_before).min();
+        Selection { selectors: self.selectors.clone(), before }
+    }
+
+    /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
     pub(crate) fn find<'a>(
-        self,
+        &self,
         view: &'a View,
         now: UnixNanos,
         rules: &TtlRules,
     ) -> ApiResult<MatchedGroups<'a>> {
-        let before =
-            self.older_than.map(|age| now.minus(age)).into_iter().chain(self.pushed_before).min();
-        let selection = Selection { selectors: self.selectors, before };
-        let matched = find(|| view.groups.candidates(&selection).map(|it| &**it), &selection)?;
+        let selection = self.selection(now);
+        let matched = find(|| view.groups.candidates(&selection), &selection)?;
+        let matched: Vec<_> = view.groups.in_order(&selection, matched).map(|it| &**it).collect();
         let mut deletion = Deletion::new(selection, view);
         if !self.keep_scheduled {
             return Ok(MatchedGroups { groups: matched, kept: None, deletion });
