@@ -4,6 +4,7 @@ use crate::group::apply::remove;
 use crate::group::apply::retry::Attempt;
 use crate::group::change::{Batch, BatchHeader, Change, Mutation};
 use crate::group::model::{BatchFormat, Outcome, Remarks, clamp_future};
+use crate::group::select::Selection;
 use crate::group::state::{EntryReport, GroupStore, RecentEntry, Remembered, RemovalCause};
 use crate::limits::BATCH_BYTES_MAX;
 use crate::time::clock::UnixNanos;
@@ -111,11 +112,11 @@ impl GroupStore {
                 Outcome::Applied
             }
             Change::Wipe => {
-                let all = self.groups.iter().cloned().collect();
-                self.remove_and_report(*id, RemovalCause::Wipe, all);
-                Outcome::Applied
+                self.delete_selected(*id, RemovalCause::Wipe, &Selection::default(), |_| false)
             }
-            Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
+            Change::DeleteSelected(selection) => {
+                self.delete_selected(*id, RemovalCause::Selector, selection, |_| false)
+            }
             Change::DeleteGroups(deletion) => self.delete_groups(*id, header, deletion),
             Change::Upgrade | Change::AnnounceHashKey(_) | Change::JobLimits(_) => Outcome::Applied,
             Change::EvictWriters { until, most } => self.evict_writers(*until, *most),

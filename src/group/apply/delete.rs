@@ -1,11 +1,12 @@
 //! Applies deletions by selector.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::group::change::{BatchHeader, Deletion};
 use crate::group::model::{BatchFormat, Group, Outcome, RequestId};
 use crate::group::select::Selection;
-use crate::group::state::{GroupStore, Groups, RemovalCause, View};
+use crate::group::state::{GroupStore, Groups, Removal, RemovalCause, View};
 use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 use crate::time::clock::UnixNanos;
 
@@ -59,20 +60,24 @@ impl GroupStore {
                     .to_owned(),
             );
         }
-        self.delete_selected(id, &deletion.selection, |group| deletion.keeps(group))
+        self.delete_selected(id, RemovalCause::Selector, &deletion.selection, |group| {
+            deletion.keeps(group)
+        })
     }
 
     /// Deletes the selected groups, except those for which `keeps` returns true.
     pub(super) fn delete_selected(
         &mut self,
         id: RequestId,
+        cause: RemovalCause,
         selection: &Selection,
         keeps: impl Fn(&Group) -> bool,
     ) -> Outcome {
         let candidates = self.groups.candidates(selection).filter(|it| !keeps(it));
         let found = selection.find(candidates, || true).expect("nothing stops the search");
-        let found = self.groups.in_order(selection, found).cloned().collect();
-        self.remove_and_report(id, RemovalCause::Selector, found);
+        let keys = self.groups.in_order(selection, &found).map(|it| Arc::clone(it.0)).collect();
+        self.report.removals.push(Removal { id, cause, keys });
+        self.remove(found.iter().filter_map(|it| self.groups.at(it.slot)).cloned().collect());
         Outcome::Applied
     }
 }

@@ -6,7 +6,7 @@ use crate::group::apply::overdue;
 use crate::group::change::PushMode;
 use crate::group::check::Plan;
 use crate::group::model::{Deadlines, Expected, Group, Outcome, RequestId};
-use crate::group::state::{GroupStore, RemovalCause};
+use crate::group::state::{GroupStore, Removal, RemovalCause};
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {
@@ -51,7 +51,9 @@ impl GroupStore {
         for group in overdue {
             self.mark_overdue(group, at);
         }
-        self.remove_and_report(id, RemovalCause::Expiry, expired);
+        let keys = expired.iter().map(|group| Arc::clone(&group.key)).collect();
+        self.report.removals.push(Removal { id, cause: RemovalCause::Expiry, keys });
+        self.remove(expired);
         self.forget_writers_while(most as usize, |store| {
             store
                 .next_writer_deadline()

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use crate::group::model::{Group, Outcome, RequestId, Slot};
-use crate::group::state::{GroupStore, Owner, Removal, RemovalCause};
+use crate::group::model::{Group, Outcome, Slot};
+use crate::group::state::{GroupStore, Owner};
 
 /// Removing a family or a writer costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
@@ -33,27 +33,20 @@ impl GroupStore {
                 * (self.totals.family_items + 2 * self.totals.groups + self.totals.writers)
     }
 
-    /// Like [`Self::remove`], and adds the groups to the entry's report.
-    pub(super) fn remove_and_report(
-        &mut self,
-        id: RequestId,
-        cause: RemovalCause,
-        groups: Vec<Arc<Group>>,
-    ) {
-        let keys = groups.iter().map(|group| Arc::clone(&group.key)).collect();
-        self.report.removals.push(Removal { id, cause, keys });
-        self.remove(groups);
-    }
-
     /// Removes stored groups by the cheaper method. `groups` must have no duplicates.
-    pub(super) fn remove(&mut self, groups: Vec<Arc<Group>>) {
+    pub(super) fn remove(&mut self, mut groups: Vec<Arc<Group>>) {
         let threshold = (self.total_cost() / PASS_FRACTION).max(PASS_COST_MIN);
         let mut sum = 0;
         let is_large = groups.iter().any(|group| {
             sum += cost(group);
             sum > threshold
         });
-        if is_large { self.remove_in_one_pass(groups) } else { self.remove_one_by_one(&groups) }
+        if is_large {
+            return self.remove_in_one_pass(groups);
+        }
+        // Each search then follows the path of the last one.
+        groups.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+        self.remove_one_by_one(&groups);
     }
 
     pub(crate) fn remove_one_by_one(&mut self, groups: &[Arc<Group>]) {
@@ -75,8 +68,7 @@ impl GroupStore {
         self.subtract_group(group);
     }
 
-    pub(crate) fn remove_in_one_pass(&mut self, mut groups: Vec<Arc<Group>>) {
-        groups.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+    pub(crate) fn remove_in_one_pass(&mut self, groups: Vec<Arc<Group>>) {
         // It is read for every series, so it must fit into the processor's cache.
         let mut is_removed = Vec::new();
         for slot in groups.iter().map(|group| group.slot as usize) {
@@ -84,10 +76,10 @@ impl GroupStore {
             *is_removed.get_mut(slot).expect("it was just resized") = true;
         }
         let keep = |slot: Slot| is_removed.get(slot as usize) != Some(&true);
+        self.retain_usage(keep);
         self.groups.retain(keep);
         self.families.retain(keep);
         self.index.retain(keep);
-        self.subtract_usage(&groups);
         for group in &groups {
             self.subtract_group(group);
             for family in group.families.iter() {

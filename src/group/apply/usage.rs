@@ -1,10 +1,8 @@
 //! Updates per-job usage, and truncates the failure reasons that groups keep.
 
-use std::sync::Arc;
-
 use crate::group::change::Change;
 use crate::group::chunked::Chunked;
-use crate::group::model::{Group, GroupingKey, Outcome};
+use crate::group::model::{GroupingKey, Outcome, Slot};
 use crate::group::state::{GroupStore, JobUsage, Totals};
 use crate::limits::FAILURE_REASON_BYTES_MAX;
 
@@ -17,17 +15,19 @@ impl GroupStore {
         }
     }
 
-    /// Subtracts removed groups, sorted by key, from the usage of their jobs.
-    pub(super) fn subtract_usage(&mut self, removed: &[Arc<Group>]) {
-        let mut removed = removed.iter().peekable();
+    /// Keeps only the usage of the groups in these slots. The others must still be stored.
+    pub(super) fn retain_usage(&mut self, keep: impl Fn(Slot) -> bool) {
+        let mut slots = self.groups.slots();
         let remaining = self.jobs.iter().cloned().filter_map(|mut job| {
-            while let Some(group) = removed.next_if(|group| group.key.job() == job.job()) {
-                job.groups -= 1;
+            let own = (0..job.groups).zip(&mut slots).map(|it| it.1);
+            let removed: Vec<_> = own.filter(|it| !keep(*it)).collect();
+            job.groups = Some(job.groups - removed.len() as u64).filter(|it| *it > 0)?;
+            for group in removed.into_iter().filter_map(|it| self.groups.at(it)) {
                 job.series -= group.series();
                 job.bytes -= group.bytes();
                 job.baselines -= group.baseline_count();
             }
-            (job.groups > 0).then_some(job)
+            Some(job)
         });
         self.jobs = Chunked::from_sorted(remaining);
     }

@@ -55,7 +55,7 @@ fn a_selection_that_names_its_jobs_visits_no_others() {
         let candidates: Vec<_> = view.groups.candidates(&selection).collect();
         assert_eq!(candidates.len(), visited, "{texts:?}");
         let found = selection.find(candidates, || true).unwrap();
-        let found: Vec<_> = view.groups.in_order(&selection, found).map(|it| it.slot).collect();
+        let found: Vec<_> = view.groups.in_order(&selection, &found).map(|it| it.1).collect();
         let expected = selection.find(view.groups(), || true).unwrap();
         let expected: Vec<_> = expected.iter().map(|it| it.slot).collect();
         assert_eq!(found, expected, "{texts:?}");

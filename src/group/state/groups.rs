@@ -58,7 +58,7 @@ impl Groups {
 
     /// All groups, sorted by key.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Group>> {
-        self.sorted.iter().filter_map(|listed| self.at(listed.slot))
+        self.slots().filter_map(|slot| self.at(slot))
     }
 
     /// The groups that `selection` can match. If it names its jobs, no others are visited. Otherwise they
@@ -74,16 +74,21 @@ impl Groups {
         all.chain(named.filter_map(|listed| self.at(listed.slot).map(|it| &**it)))
     }
 
-    /// Sorts some of those candidates by key, without reading a key.
+    /// The keys and slots of some of those candidates, sorted by key. It reads no key.
     pub(crate) fn in_order<'g>(
         &'g self,
         selection: &Selection,
-        found: Vec<&Group>,
-    ) -> impl Iterator<Item = &'g Arc<Group>> {
-        let mut slots: Vec<_> = found.into_iter().map(|it| it.slot).collect();
+        found: &[&Group],
+    ) -> impl Iterator<Item = (&'g Arc<GroupingKey>, Slot)> {
+        let mut slots: Vec<_> = found.iter().map(|it| it.slot).collect();
         slots.sort_unstable();
         let listed = self.listed(selection).filter(move |it| slots.binary_search(&it.slot).is_ok());
-        listed.filter_map(|it| self.at(it.slot))
+        listed.map(|it| (&it.key, it.slot))
+    }
+
+    /// The slots of all groups, sorted by key.
+    pub(crate) fn slots(&self) -> impl Iterator<Item = Slot> {
+        self.sorted.iter().map(|it| it.slot)
     }
 
     pub(super) fn listed<'g>(&'g self, selection: &Selection) -> impl Iterator<Item = &'g Listed> {

@@ -123,7 +123,8 @@ impl GroupQuery {
     ) -> ApiResult<MatchedGroups<'a>> {
         let selection = self.selection(now);
         let matched = find(|| view.groups.candidates(&selection), &selection)?;
-        let matched: Vec<_> = view.groups.in_order(&selection, matched).map(|it| &**it).collect();
+        let sorted = view.groups.in_order(&selection, &matched);
+        let matched: Vec<_> = sorted.filter_map(|it| Some(&**view.groups.at(it.1)?)).collect();
         let mut deletion = Deletion::new(selection, view);
         if !self.keep_scheduled {
             return Ok(MatchedGroups { groups: matched, kept: None, deletion });
