@@ -96,10 +96,7 @@ impl GroupStore {
         self.group_memory.subtract(group, true);
         self.free_slots.push(group.slot);
         self.dirty.free_slot(group.slot);
-        self.writer_queue.set_ranked(group, false);
-        for writer in group.writers() {
-            self.writer_queue.remove(writer);
-        }
+        self.writer_queue.remove_group(group);
         if let Some(writers) = &group.writers {
             self.totals.subtract_writers(writers);
         }

@@ -237,14 +237,14 @@ impl GroupStore {
         group.families.share();
         self.dirty.mark_group(group);
         let hasher = self.hashes.group(key);
-        self.writer_queue.set_ranked(group, false);
+        self.writer_queue.unrank(group);
         let writers = group.writers.get_or_insert_default();
         self.totals.subtract_writers(writers);
         change(self, writers, &hasher, &group.key);
         self.totals.add_writers(writers);
         // An empty list is not persisted, and a restored group must be equal.
         group.writers.take_if(|it| it.list.is_empty() && it.forgotten.is_empty());
-        self.writer_queue.set_ranked(group, true);
+        self.writer_queue.rank(group);
         self.groups.put(shared);
     }
 }

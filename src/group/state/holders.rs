@@ -62,7 +62,7 @@ impl Ranking {
     }
 }
 
-/// The groups with writers, divided into an older and a younger half by the time of their creation.
+/// The groups with writers, in the order of their creation. The younger ones have half of the baselines.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Ages {
     older: BTreeSet<(UnixNanos, Rank)>,
@@ -71,16 +71,25 @@ pub(super) struct Ages {
 }
 
 impl Ages {
-    pub(super) fn set(&mut self, group: (UnixNanos, Rank), is_ranked: bool) {
+    /// A group whose writer has returned after it was forgotten is evidently no single run, and counts as old.
+    pub(super) fn set(&mut self, created: UnixNanos, rank: Rank, is_ranked: bool) {
+        let group = (if rank.1.0.may_be_forgotten { UnixNanos(i64::MIN) } else { created }, rank);
         if self.older.last().is_none_or(|last| *last < group) {
             self.set_young(group, is_ranked);
         } else {
             set(&mut self.older, group, is_ranked);
         }
-        if self.older.len() > self.younger.len() {
-            self.older.pop_last().into_iter().for_each(|it| self.set_young(it, true));
-        } else if self.older.len() + 1 < self.younger.len()
-            && let Some(first) = self.younger.first().cloned()
+    }
+
+    /// Leaves as few groups young as have half of these `baselines`, so that no order of changes matters.
+    pub(super) fn balance(&mut self, baselines: u64) {
+        while 2 * self.young.baselines < baselines
+            && let Some(last) = self.older.pop_last()
+        {
+            self.set_young(last, true);
+        }
+        while let Some(first @ (_, (Reverse(count), _))) = self.younger.first().cloned()
+            && 2 * (self.young.baselines - count) >= baselines
         {
             self.older.insert(first.clone());
             self.set_young(first, false);

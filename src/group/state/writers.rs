@@ -60,7 +60,22 @@ impl WriterQueue {
     }
 
     /// A group must be unranked while its writers change. Meanwhile, no query returns them.
-    pub(crate) fn set_ranked(&mut self, group: &Group, is_ranked: bool) {
+    pub(crate) fn unrank(&mut self, group: &Group) {
+        self.set_ranked(group, false);
+    }
+
+    pub(crate) fn rank(&mut self, group: &Group) {
+        self.set_ranked(group, true);
+        self.ages.balance(self.baselines);
+    }
+
+    pub(crate) fn remove_group(&mut self, group: &Group) {
+        self.unrank(group);
+        group.writers().for_each(|writer| self.remove(writer));
+        self.ages.balance(self.baselines);
+    }
+
+    fn set_ranked(&mut self, group: &Group, is_ranked: bool) {
         let Some([first, last]) = self.ends_of(group) else { return };
         let count = group.baseline_count();
         let rank = (Reverse(count), first.clone());
@@ -70,7 +85,7 @@ impl WriterQueue {
             crowd.set(&rank, is_ranked);
             crowd.jobs = crowd.jobs + self.jobs.by_name.len() - jobs_before;
         });
-        self.ages.set((group.created_at(), rank), is_ranked);
+        self.ages.set(group.created_at(), rank, is_ranked);
         self.baselines = if is_ranked { self.baselines + count } else { self.baselines - count };
         set(&mut self.ends, first, is_ranked);
         set(&mut self.ends, last, is_ranked);
@@ -82,8 +97,9 @@ impl WriterQueue {
             && let Some([first, _]) = self.ends_of(group)
         {
             let rank = (Reverse(group.baseline_count()), first);
-            self.ages.set((before, rank.clone()), false);
-            self.ages.set((group.created_at(), rank), true);
+            self.ages.set(before, rank.clone(), false);
+            self.ages.set(group.created_at(), rank, true);
+            self.ages.balance(self.baselines);
         }
     }
 
@@ -106,17 +122,18 @@ impl WriterQueue {
     }
 
     /// Whether the largest job grows by one writer after another, so that it loses in place of a crowd. It
-    /// must have pushed last, and have over a sixteenth of all baselines and four times its next loss. The
-    /// last writer must have started since that loss last pushed, or be new and yet have started before the
-    /// `crowds_loss` did. Other writers may run side by side, and each return would displace the next.
-    fn is_runaway(&self, crowds_loss: Option<&Idle>, is_new: bool) -> bool {
+    /// must have pushed last, and have over a sixteenth of all baselines and four times its next loss.
+    ///
+    /// If that loss has pushed since the last writer started, they run side by side. That counts only for a
+    /// new writer, or each return would displace the next, and not beside an older one, as in a rollout.
+    fn is_runaway(&self, is_new: bool) -> bool {
         let Some(((Reverse(own), Idle(loss)), last)) = self.jobs.ranks.first().zip(self.last())
         else {
             return false;
         };
-        let is_backdated = is_new && crowds_loss.is_some_and(|it| last.id.started < it.0.pushed_at);
+        let is_rollout = last.id.started.since(loss.id.started) > Duration::from_mins(1);
         last.key.job() == loss.key.job()
-            && (last.id.started > loss.pushed_at || is_backdated)
+            && (last.id.started > loss.pushed_at || is_new && !is_rollout)
             && *own > self.baselines / 16
             && loss.baselines().len() as u64 <= own / 4
     }
@@ -129,22 +146,19 @@ impl WriterQueue {
         (crowd.baselines - if Crowd::of(job) == name { own } else { 0 } > own).then_some(crowd)
     }
 
-    /// The loss of many small jobs, whose names may have nothing in common. They must have most baselines:
-    /// three quarters, if the largest job has pushed last. New names cause their growth, so the younger half
-    /// of the groups loses, as long as it has a quarter of all baselines.
-    fn of_small_jobs(&self) -> Option<&Idle> {
+    /// The younger groups, if many small jobs have most baselines: three quarters, if the largest job has
+    /// pushed last. Their names may have nothing in common, but it is the new ones that cause the growth.
+    fn young_jobs(&self) -> Option<&Holder> {
         let has_pushed = self.jobs.first_job()? == self.last()?.key.job();
         let most = self.baselines / if has_pushed { 4 } else { 2 };
-        let young = &self.ages.young;
-        let idle = if young.baselines >= self.baselines / 4 { &young.idle } else { &self.ends };
         (self.jobs.by_name.len() > 32 && self.largest_job()?.baselines < most)
-            .then(|| idle.first())?
+            .then_some(&self.ages.young)
     }
 
     /// The longest idle writer of each group of the job or crowd with the most baselines, the largest group
     /// first.
     pub(crate) fn of_filler(&self, format: BatchFormat) -> impl Iterator<Item = &Arc<Writer>> {
-        let has_crowds = format >= BatchFormat::V7 && !self.is_runaway(None, false);
+        let has_crowds = format >= BatchFormat::V7 && !self.is_runaway(false);
         let filler = self.largest_crowd().filter(|_| has_crowds).or_else(|| self.largest_job());
         filler.into_iter().flat_map(|it| &it.largest).map(|(_, it)| &it.0)
     }
@@ -154,16 +168,16 @@ impl WriterQueue {
     /// exited writers cannot displace a live group:
     ///
     /// 1. from format 7 on, and without a [runaway](Self::is_runaway): the
-    ///    [largest crowd](Self::largest_crowd), or else [many small jobs](Self::of_small_jobs);
+    ///    [largest crowd](Self::largest_crowd), or else the [young jobs](Self::young_jobs);
     /// 2. the largest group of the largest job;
     /// 3. that job;
     /// 4. all jobs, unless that job has over a quarter of all baselines.
     pub(crate) fn next_to_evict(&self, format: BatchFormat, is_new: bool) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
-        let of_crowd =
-            self.largest_crowd().map_or_else(|| self.of_small_jobs(), |it| it.idle.first());
+        let has_crowds = format >= BatchFormat::V7 && !self.is_runaway(is_new);
+        let crowd = self.largest_crowd().or_else(|| self.young_jobs()).filter(|_| has_crowds);
         let candidates = [
-            of_crowd.filter(|_| format >= BatchFormat::V7 && !self.is_runaway(of_crowd, is_new)),
+            crowd.and_then(|it| it.idle.first()),
             job.largest.first().map(|it| &it.1),
             job.idle.first(),
             self.ends.first().filter(|_| job.baselines <= self.baselines / 4),

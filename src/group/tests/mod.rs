@@ -236,7 +236,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
     for writer in &writers {
         writer_queue.insert(Arc::clone(writer));
     }
-    view.groups().for_each(|group| writer_queue.set_ranked(group, true));
+    view.groups().for_each(|group| writer_queue.rank(group));
     assert_eq!(store.writer_queue, writer_queue);
     let order = |it: &&Arc<Writer>| (it.pushed_at, it.id, Arc::clone(&it.key));
     let all = || writers.iter().map(order);

@@ -230,6 +230,22 @@ fn unrelated_job_names_displace_neither_an_older_job_nor_one_that_keeps_pushing(
 }
 
 #[test]
+fn older_jobs_may_outnumber_the_unrelated_names_and_a_slow_young_one_loses_only_once() {
+    let limits = WriterLimits { baselines: 150, ..WriterLimits::default() };
+    let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);
+    let older = |value| (0..50).map(move |n| push(&Names::Unrelated.of(n), 1, value));
+    let (mut fixture, mut losses) = (Fixture::with(older(1)), 0);
+    for n in 50..200 {
+        fixture.apply(push(&Names::Unrelated.of(n), 5, 1));
+        if n >= 100 && n % 20 == 0 {
+            losses += usize::from(fixture.step(push("slow", 1, n as u64)).contains("Uncounted"));
+        }
+    }
+    assert_eq!(losses, 1);
+    assert!(older(2).all(|it| !fixture.step(it).contains("Uncounted")));
+}
+
+#[test]
 fn a_large_writer_that_grows_does_not_displace_many_small_jobs() {
     let limits = WriterLimits { baselines: 120, ..WriterLimits::default() };
     let push = |job: &str, series, value| sum_within(job, 1, &counters(0..series, value), limits);

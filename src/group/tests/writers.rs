@@ -169,8 +169,8 @@ fn a_crowd_of_job_names_loses_its_own_baselines_from_format_7_on() {
 fn a_growing_job_does_not_displace_a_fleet_of_similar_names() {
     let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
     let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
-    // Its clock is behind; its writers share one start; each starts just before it pushes.
-    let starts: [fn(i64) -> i64; 3] = [|now| now, |_| 0, |now| now * SECOND];
+    // Its clock is behind; its writers share an old start, or a recent one; each starts as it pushes.
+    let starts: [fn(i64) -> i64; 4] = [|now| now, |_| 0, |_| 37 * SECOND, |now| now * SECOND];
     for start in starts {
         let mut fixture = Fixture::with((0..36).map(|n| push(&format!("shard-{n}"), 0, 1)));
         for writer in 1..40 {
@@ -182,15 +182,16 @@ fn a_growing_job_does_not_displace_a_fleet_of_similar_names() {
 }
 
 #[test]
-fn writers_that_start_together_beside_a_crowd_do_not_displace_each_other() {
+fn a_rollout_beside_a_crowd_displaces_no_running_writer() {
     let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
     let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
-    let mut fixture = Fixture::with((0..40).map(|n| push(&format!("ci-{n}"), 0, 1)));
-    let start = fixture.next.cast_signed() * SECOND - 1;
-    for (value, writer) in (1..4).flat_map(|value| (0..12).map(move |it| (value, it))) {
-        assert!(
-            !fixture.step(started(push("billing", writer, value), start)).contains("Uncounted")
-        );
+    let mut fixture = Fixture::with((0..8).map(|writer| push("billing", writer, 1)));
+    (0..70).for_each(|n| drop(fixture.apply(push(&format!("ci-{n}"), 0, 1))));
+    let start = fixture.next.cast_signed() * SECOND;
+    let new = (8..12).map(|writer| started(push("billing", writer, 1), start));
+    let old = |value| (0..8).map(move |writer| push("billing", writer, value));
+    for change in old(2).chain(new).chain(old(3)) {
+        assert!(!fixture.step(change).contains("Uncounted"));
     }
 }
 
