@@ -151,8 +151,7 @@ impl GroupStore {
             && limits.baselines > 0
         {
             let most = series.len() + EXTRA_EVICTIONS;
-            let is_new = self.totals.writers > writers
-                && self.writer_queue.last().is_some_and(|it| !it.may_be_forgotten);
+            let is_new = self.totals.writers > writers;
             self.forget_writers_while(most, |store| {
                 let queue =
                     (store.totals.baselines > limits.baselines).then_some(&store.writer_queue)?;

@@ -121,19 +121,23 @@ impl WriterQueue {
         self.jobs.by_name.get(self.jobs.first_job()?)
     }
 
-    /// Whether the largest job grows by one writer after another, so that it loses in place of a crowd. It
-    /// must have pushed last, and have over a sixteenth of all baselines and four times its next loss.
+    /// Whether the largest job grows by one writer after another, so that it loses in place of `crowd`. It
+    /// must have over a sixteenth of all baselines and four times its next loss. The last writer must be its
+    /// own, and not one that has returned, or each return would displace the next.
     ///
-    /// If that loss has pushed since the last writer started, they run side by side. That counts only for a
-    /// new writer, or each return would displace the next, and not beside an older one, as in a rollout.
-    fn is_runaway(&self, is_new: bool) -> bool {
+    /// If that loss has pushed since the last writer started, they run side by side. Then only a new writer
+    /// counts, and neither in a rollout beside older ones, nor while the crowd has one that is idle for an hour.
+    fn is_runaway(&self, crowd: &Holder, is_new: bool) -> bool {
         let Some(((Reverse(own), Idle(loss)), last)) = self.jobs.ranks.first().zip(self.last())
         else {
             return false;
         };
         let is_rollout = last.id.started.since(loss.id.started) > Duration::from_mins(1);
+        let has_exited = |it: &Idle| last.pushed_at.since(it.0.pushed_at) > Duration::from_hours(1);
         last.key.job() == loss.key.job()
-            && (last.id.started > loss.pushed_at || is_new && !is_rollout)
+            && !last.may_be_forgotten
+            && (last.id.started > loss.pushed_at
+                || is_new && !is_rollout && !crowd.idle.first().is_some_and(has_exited))
             && *own > self.baselines / 16
             && loss.baselines().len() as u64 <= own / 4
     }
@@ -158,12 +162,13 @@ impl WriterQueue {
     /// The longest idle writer of each group of the job or crowd with the most baselines, the largest group
     /// first.
     pub(crate) fn of_filler(&self, format: BatchFormat) -> impl Iterator<Item = &Arc<Writer>> {
-        let has_crowds = format >= BatchFormat::V7 && !self.is_runaway(false);
-        let filler = self.largest_crowd().filter(|_| has_crowds).or_else(|| self.largest_job());
+        let crowd = self.largest_crowd();
+        let crowd = crowd.filter(|it| format >= BatchFormat::V7 && !self.is_runaway(it, false));
+        let filler = crowd.or_else(|| self.largest_job());
         filler.into_iter().flat_map(|it| &it.largest).map(|(_, it)| &it.0)
     }
 
-    /// The writer to forget next; `is_new` says that the last writer has never pushed before. It is the
+    /// The writer to forget next; `is_new` says that the last push has added a writer. It is the
     /// longest idle one of the first of these, unless that of a later one is less [active](Activity), so that
     /// exited writers cannot displace a live group:
     ///
@@ -174,8 +179,8 @@ impl WriterQueue {
     /// 4. all jobs, unless that job has over a quarter of all baselines.
     pub(crate) fn next_to_evict(&self, format: BatchFormat, is_new: bool) -> Option<&Arc<Writer>> {
         let job = self.largest_job()?;
-        let has_crowds = format >= BatchFormat::V7 && !self.is_runaway(is_new);
-        let crowd = self.largest_crowd().or_else(|| self.young_jobs()).filter(|_| has_crowds);
+        let crowd = self.largest_crowd().or_else(|| self.young_jobs());
+        let crowd = crowd.filter(|it| format >= BatchFormat::V7 && !self.is_runaway(it, is_new));
         let candidates = [
             crowd.and_then(|it| it.idle.first()),
             job.largest.first().map(|it| &it.1),

@@ -195,6 +195,22 @@ fn a_rollout_beside_a_crowd_displaces_no_running_writer() {
     }
 }
 
+#[test]
+fn writers_that_start_together_beside_a_crowd_lose_at_most_their_own_growth() {
+    let limits = WriterLimits { baselines: 40, ..WriterLimits::default() };
+    let push = |job: &str, writer, value| sum_within(job, writer, &counter(value), limits);
+    // Only an hour of silence tells a crowd from a fleet. The last job's clock is ahead.
+    for (pause, ahead, expected) in [(3600, 0, 0), (0, 0, 9), (0, 600, 9)] {
+        let mut fixture = Fixture::with((0..40).map(|n| push(&format!("ci-{n}"), 0, 1)));
+        fixture.next += pause;
+        let start = (fixture.next + ahead).cast_signed() * SECOND;
+        let pushes = (1..5).flat_map(|value| (0..12).map(move |it| push("billing", it, value)));
+        let losses =
+            pushes.filter(|it| fixture.step(started(it.clone(), start)).contains("Uncounted 1"));
+        assert_eq!(losses.count(), expected, "{pause} {ahead}");
+    }
+}
+
 /// The push of a writer that has this start time, and keeps its identity.
 fn started(push: Change, nanos: i64) -> Change {
     let Change::Addition(mut push) = push else { panic!("no addition") };
