@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream, StreamExt};
-use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
@@ -14,8 +13,8 @@ use super::dial::{Dialer, is_refused};
 use super::forwarding::{self, ProposeStreams};
 use super::{PeerSecurity, propose, route, spans};
 use crate::limits::{
-    PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
-    PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
+    PEER_BULK_PING_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_PING_TIMEOUT,
+    PEER_WINDOW_BYTES,
 };
 use crate::memory;
 use crate::pb::links::{CheckRequest, CheckResponse, links_client::LinksClient};
@@ -111,7 +110,6 @@ impl Connection {
             }
         };
         let endpoint = endpoint
-            .connect_timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT)
             .http2_keep_alive_interval(ping_interval)
             .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(lane != Lane::Check)
@@ -122,11 +120,7 @@ impl Connection {
         }
         let dialer = Arc::new(Dialer::new(address, security, resolver));
         let shared = Arc::clone(&dialer);
-        // Connect in a separate task, or a call's timeout would leave the handshake half done.
-        let connect = move |uri| {
-            AbortOnDropHandle::new(tokio::spawn(Arc::clone(&shared).dial(uri)))
-                .map(|connected| connected?)
-        };
+        let connect = move |uri| Arc::clone(&shared).connect(uri);
         let channel = endpoint.connect_with_connector_lazy(tower::service_fn(connect));
         Connection { dialer: Some(dialer), ..Connection::over(Ok(channel)) }
     }
@@ -384,6 +378,26 @@ mod tests {
         let listener = socket.listen(1).unwrap();
         let (closed, ()) = tokio::join!(identify(), listener.accept().map(drop));
         assert!(!matches!(closed, Ok(_) | Err(CallError::NotListening(_))), "{closed:?}");
+    }
+
+    #[tokio::test]
+    async fn a_call_does_not_get_the_old_refusal_of_a_cancelled_one() {
+        let call = Call { route: Route::default(), timeout: Duration::from_secs(10) };
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let peer = Connection::for_tool(Lane::Log, &socket.local_addr().unwrap().to_string(), None);
+        let mut cancelled = peer.identify(call, IdentifyRequest::default());
+        assert!((&mut cancelled).now_or_never().is_none());
+        // The channel's task begins to connect.
+        tokio::task::yield_now().await;
+        drop(cancelled);
+        tokio::time::sleep(2 * crate::limits::PEER_CONNECT_TIMEOUT).await;
+
+        let listener = socket.listen(1).unwrap();
+        tokio::select! {
+            accepted = listener.accept() => drop(accepted.unwrap()),
+            reply = peer.identify(call, IdentifyRequest::default()) => panic!("{reply:?}"),
+        }
     }
 
     #[tokio::test]

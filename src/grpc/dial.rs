@@ -7,14 +7,17 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::FutureExt as _;
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 use tower::{BoxError, ServiceExt as _};
 
 use super::security::PeerSecurity;
-use crate::limits::PEER_CONNECT_TIMEOUT;
+use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT};
 use crate::peers::Resolver;
 use crate::tls::BoxedIo;
 
@@ -32,8 +35,24 @@ impl Dialer {
         Dialer { address: address.to_owned(), security, resolver, is_connected: false.into() }
     }
 
+    /// Connects in a separate task, or a call's timeout would leave the handshake half done.
+    ///
+    /// The channel keeps the attempt of a cancelled call for the next one, which may come days later, in a
+    /// failover. An old failure says nothing about the peer by then, so the attempt is repeated.
+    pub(super) async fn connect(self: Arc<Self>, uri: Uri) -> Result<TokioIo<BoxedIo>, BoxError> {
+        loop {
+            let dial = Arc::clone(&self).dial(uri.clone());
+            let attempt = tokio::time::timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT, dial)
+                .map(|result| (result.unwrap_or_else(|err| Err(err.into())), Instant::now()));
+            let (result, ended) = AbortOnDropHandle::new(tokio::spawn(attempt)).await?;
+            if result.is_ok() || ended.elapsed() < PEER_CONNECT_TIMEOUT {
+                return result;
+            }
+        }
+    }
+
     /// Opens a connection, with TLS if configured. The connect timeout starts after the DNS lookup.
-    pub(super) async fn dial(self: Arc<Self>, uri: Uri) -> Result<TokioIo<BoxedIo>, BoxError> {
+    async fn dial(self: Arc<Self>, uri: Uri) -> Result<TokioIo<BoxedIo>, BoxError> {
         self.is_connected.store(false, Ordering::Relaxed);
         let addresses = self.resolver.usable(&self.address).await?;
         let opened = tokio::select! {
