@@ -125,6 +125,36 @@ fn follow_copies_pushes_and_reports_what_has_not_moved() {
 
 #[test]
 #[ignore = "needs the Pushgateway"]
+fn follow_needs_evidence_of_a_move_and_updates_a_restored_group() {
+    let Some(old) = Server::start_pushgateway(&[]) else { return };
+    let (new, home) = (Server::start(&[]), tempfile::tempdir().unwrap());
+    let (backup, to) = (home.path().join("backup").display().to_string(), url(&new));
+    let follow = Follow::start(&old, &new, &[]);
+    follow.until("it is unknown which jobs push to it");
+    send(&old, "PUT", "job", "m 1\n");
+    until_copied(&new, "job", 1);
+    ctl_ok(&["snapshot", "save", &backup, "--endpoint", &to]);
+    send(&old, "PUT", "job", "m 2\n");
+    until_copied(&new, "job", 2);
+    send(&new, "DELETE", "job", "");
+    follow.until("skipped");
+    ctl_ok(&import(&backup, &to));
+    until_copied(&new, "job", 2);
+
+    send(&old, "DELETE", "job", "");
+    follow.until("the source no longer has it");
+    send(&new, "DELETE", "job", "");
+    send(&old, "PUT", "marker", "m 1\n");
+    let output = follow.until("\nmarker ");
+    let table = output.rsplit("LAST PUSH").next().unwrap();
+    assert!(table.contains("\njob ") && !output.contains("every job has moved"), "{output}");
+    send(&new, "PUT", "job/run/2", "m 3\n");
+    send(&new, "PUT", "marker", "m 3\n");
+    follow.until("every job has moved");
+}
+
+#[test]
+#[ignore = "needs the Pushgateway"]
 fn follow_survives_outages_and_the_loss_of_the_clusters_data() {
     let Some(old) = Server::start_pushgateway(&[]) else { return };
     let (home, at) =

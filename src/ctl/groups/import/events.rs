@@ -83,7 +83,7 @@ impl<'a> Events<'a> {
     pub(super) fn status(
         &mut self,
         jobs: &BTreeMap<String, (usize, UnixNanos)>,
-        last: Option<(UnixNanos, &str)>,
+        last: Option<&(UnixNanos, String)>,
     ) -> Result<(), Failure> {
         let is_printed = |(names, at): &(Vec<String>, Instant)| {
             names.iter().eq(jobs.keys()) && at.elapsed() < REPEAT_INTERVAL
@@ -105,11 +105,11 @@ impl<'a> Events<'a> {
             }
             Some((at, job)) => format!(
                 "every job has moved; the source's last push was {} ago, by the job {job:?}",
-                age(at)
+                age(*at)
             ),
-            None => "every job has moved; the source has no groups".to_owned(),
+            None => "the source has no groups, so it is unknown which jobs push to it".to_owned(),
         };
-        let last_push = last.map(|(at, _)| rfc3339(at));
+        let last_push = last.map(|(at, _)| rfc3339(*at));
         self.write("status", json!({ "jobs": entries, "last_push": last_push }), &text)
     }
 

@@ -30,6 +30,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// A group that the source has, or had.
 struct Known {
     times: GroupTimes,
+    /// The last push that was seen. A source that restarts from its file can lose it.
+    pushed: UnixNanos,
     /// The last result. It is outdated if `is_pending`.
     outcome: Option<Outcome>,
     is_pending: bool,
@@ -52,6 +54,10 @@ struct Follower<'a> {
     source: Pushgateway<'a>,
     events: Events<'a>,
     known: BTreeMap<GroupingKey, Known>,
+    /// The last push of each job whose groups have gone from both gateways, and which has not pushed here since.
+    silent: BTreeMap<String, UnixNanos>,
+    /// The last push to the source, and its job.
+    last: Option<(UnixNanos, String)>,
     /// Whether the next round reads the cluster's groups first, which avoids sending those that it has.
     compares: bool,
     /// `None` before the first review.
@@ -70,6 +76,8 @@ pub(super) async fn follow(
         source: Pushgateway::new(args, environment)?,
         events: Events::new(args.output, out),
         known: BTreeMap::new(),
+        silent: BTreeMap::new(),
+        last: None,
         compares: true,
         review_at: None,
         retry_at: Instant::now() + RETRY_INTERVAL,
@@ -128,9 +136,11 @@ impl Follower<'_> {
                 continue;
             };
             let is_pending = matches!(outcome, Outcome::Postponed(_));
-            let has_moved = known.get(item.key).is_some_and(|it| it.has_moved && it.times == times);
+            let seen = known.get(item.key).filter(|it| it.pushed >= times.last_push_at());
+            let (pushed, has_moved) =
+                seen.map_or_else(|| (times.last_push_at(), false), |it| (it.pushed, it.has_moved));
             let (outcome, presence) = (item.outcome.clone(), Presence::Listed);
-            let new = Known { times, outcome, is_pending, has_moved, presence };
+            let new = Known { times, pushed, outcome, is_pending, has_moved, presence };
             let old = known.insert(item.key.clone(), new).and_then(|it| it.outcome);
             // A job that keeps pushing would repeat its line at each push.
             let is_repeated =
@@ -154,50 +164,60 @@ impl Follower<'_> {
             let key = GroupingKey::new(group.labels);
             let at = group.last_push.as_deref().and_then(parse_time);
             let is_own = !group.imported && group.last_push_successful == Some(true);
+            if is_own && self.silent.get(key.job()).is_some_and(|pushed| at > Some(*pushed)) {
+                self.silent.remove(key.job());
+            }
             if let Some(known) = self.known.get_mut(&key) {
-                known.has_moved |= is_own && at > Some(known.times.last_push_at());
+                known.has_moved |= is_own && at > Some(known.pushed);
                 stored.insert(key, at);
             } else if group.imported && self.review_at.is_none() {
                 self.events.print(Event::NotInSource(&key))?;
             }
         }
-        let mut jobs = BTreeMap::<String, (usize, UnixNanos)>::new();
+        let mut jobs: BTreeMap<_, _> =
+            self.silent.iter().map(|(job, at)| (job.clone(), (0, *at))).collect();
         let mut settled = BTreeSet::new();
         for (key, known) in &mut self.known {
-            let (pushed, stored) = (known.times.last_push_at(), stored.get(key).copied().flatten());
-            match known.presence {
-                Presence::Listed => {
-                    // Only the cluster knows whether it has deleted the group, or lost it in a restore.
-                    let is_copied =
-                        matches!(known.outcome, Some(Outcome::Imported | Outcome::EXISTS));
-                    if is_copied && stored < Some(pushed) {
-                        known.is_pending = true;
-                        self.compares |= stored.is_some();
-                    }
-                }
-                _ if known.has_moved || stored.is_none() => {
-                    settled.insert(key.clone());
-                    continue;
-                }
-                Presence::Gone => {
-                    known.presence = Presence::Reported;
-                    self.events.print(Event::DeletedAtSource(key))?;
-                }
-                Presence::Reported => {}
+            let stored = stored.get(key).copied().flatten();
+            let is_settled =
+                known.presence != Presence::Listed && (known.has_moved || stored.is_none());
+            if is_settled {
+                settled.insert(key.clone());
+            } else if known.presence == Presence::Gone {
+                known.presence = Presence::Reported;
+                self.events.print(Event::DeletedAtSource(key))?;
+            } else if known.presence == Presence::Listed && known.may_be_missing(stored) {
+                known.is_pending = true;
+                self.compares |= stored.is_some();
             }
             if !known.has_moved {
                 let (groups, last) = jobs.entry(key.job().to_owned()).or_default();
-                (*groups, *last) = (*groups + 1, pushed.max(*last));
+                (*groups, *last) = (*groups + usize::from(!is_settled), known.pushed.max(*last));
+                if is_settled {
+                    self.silent.insert(key.job().to_owned(), *last);
+                }
             }
         }
-        let last = self.known.iter().map(|(key, it)| (it.times.last_push_at(), key.job())).max();
-        self.events.status(&jobs, last)?;
+        let last = self.known.iter().map(|(key, it)| (it.pushed, key.job())).max();
+        self.last = self.last.take().max(last.map(|(at, job)| (at, job.to_owned())));
+        self.events.status(&jobs, self.last.as_ref())?;
         self.known.retain(|key, _| !settled.contains(key));
         Ok(())
     }
 }
 
 impl Known {
+    /// Whether the cluster, whose last push is `stored`, may lack a push that it would accept. Only the
+    /// cluster knows whether it has deleted the group, or has lost or regained it in a restore.
+    fn may_be_missing(&self, stored: Option<UnixNanos>) -> bool {
+        stored < Some(self.times.last_push_at())
+            && match self.outcome {
+                Some(Outcome::Imported | Outcome::EXISTS) => true,
+                Some(Outcome::DELETED) => stored.is_some(),
+                _ => false,
+            }
+    }
+
     fn is_rejected(&self) -> bool {
         matches!(self.outcome, Some(Outcome::Rejected(_)))
     }
