@@ -6,12 +6,13 @@ use futures_util::future::try_join_all;
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 
-use super::Replica;
+use super::{Consistency, Replica};
 use crate::group::change::{Change, Mutation, Push, PushKind, PushedFamily};
 use crate::group::{BatchFormat, GROUP_DELETED, Group, ImportTimes, Outcome, PushMode, RequestId};
 use crate::raft::Unavailable;
 use crate::recovery::offline::PersistenceFile;
 use crate::runtime::random::random;
+use crate::time::clock::UnixNanos;
 
 /// The number of concurrent imports. They share the fsync of a log entry.
 const CONCURRENCY: usize = 64;
@@ -42,15 +43,11 @@ impl Replica {
         file: &PersistenceFile,
         configure: impl Fn(&mut Change),
     ) -> Result<usize, String> {
-        // An older format does not remember which of the imported groups have been deleted since.
-        if file.predates_directory {
-            let format = self.log_format(Instant::now() + TIMEOUT).await;
-            if format.map_err(|err| err.to_string())? < BatchFormat::V7 {
-                return Ok(0);
-            }
-        }
         let view = block_in_place(|| file.groups()).map_err(|err| err.to_string())?;
         let (mut rest, mut imported): (Vec<_>, _) = (view.groups().collect(), 0);
+        if let Some(since) = file.unrecorded_since {
+            self.omit_earlier_import(&mut rest, since).await.map_err(|err| err.to_string())?;
+        }
         // A series that has moved to another group conflicts until its previous group is updated.
         loop {
             let mut outcomes = Vec::with_capacity(rest.len());
@@ -80,6 +77,34 @@ impl Replica {
             }
             rest = rejected.into_iter().map(|(group, _)| group).collect();
         }
+    }
+
+    /// Removes the groups that version 0.5.0 may have imported at the time `at`, because its format does
+    /// not remember which of them have been deleted since.
+    async fn omit_earlier_import(
+        &self,
+        groups: &mut Vec<&Group>,
+        at: UnixNanos,
+    ) -> Result<(), Unavailable> {
+        let deadline = Instant::now() + TIMEOUT;
+        if self.log_format(deadline).await? >= BatchFormat::V7 {
+            return Ok(());
+        }
+        let view = self.read(Consistency::Linearizable, deadline).await?.view;
+        let may_be_imported = |group: &mut &Group| {
+            group.push_time() <= Some(at)
+                && view.group(group.key()).is_none_or(|it| it.push_time() >= group.push_time())
+        };
+        let absent =
+            groups.extract_if(.., may_be_imported).filter(|it| view.group(it.key()).is_none());
+        if let groups @ 1.. = absent.count() {
+            tracing::warn!(
+                groups,
+                "skipping groups of the persistence file that are older than the data directory, and \
+                 may have been deleted here; `quorumgate ctl group import FILE` imports them"
+            );
+        }
+        Ok(())
     }
 
     async fn import(&self, change: Change) -> Result<Outcome, Unavailable> {

@@ -9,6 +9,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(crate) struct UnixNanos(pub(crate) i64);
 
+impl From<SystemTime> for UnixNanos {
+    fn from(time: SystemTime) -> UnixNanos {
+        let since_epoch = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+        UnixNanos(i64::try_from(since_epoch.as_nanos()).unwrap_or(i64::MAX))
+    }
+}
+
 impl UnixNanos {
     /// Seconds since the Unix epoch as Prometheus shows them, rounded to the nearest double.
     #[expect(clippy::cast_precision_loss, reason = "the exposition's unit is a double of seconds")]
@@ -59,10 +66,7 @@ impl Clock {
     #[expect(clippy::disallowed_methods, reason = "this is the one reader of wall-clock time")]
     pub(crate) fn now(&self) -> UnixNanos {
         match self {
-            Clock::System => {
-                let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                UnixNanos(i64::try_from(since_epoch.as_nanos()).unwrap_or(i64::MAX))
-            }
+            Clock::System => SystemTime::now().into(),
             #[cfg(test)]
             Clock::Manual(nanos) => UnixNanos(nanos.load(std::sync::atomic::Ordering::Relaxed)),
         }

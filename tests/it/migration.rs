@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
 
 use crate::harness::process::{Server, quorumgate_command};
 use crate::support::root;
@@ -105,6 +106,29 @@ fn a_persistence_file_is_imported_if_its_flag_is_added_later() {
     Server::start_in(dir.path(), &[]).kill();
     let expected = pushed(&Server::start(&[&flag]));
     assert_eq!(pushed(&Server::start_in(dir.path(), &[&flag])), expected);
+}
+
+/// The file's push times count, not its own: a copy has a new one.
+#[test]
+fn a_data_directory_of_0_5_0_gets_the_pushes_that_are_newer_than_it() {
+    let pushed_at = UNIX_EPOCH + Duration::from_secs(1_797_487_644);
+    let day = Duration::from_hours(24);
+    for (created_at, is_imported) in [(pushed_at - day, true), (pushed_at + day, false)] {
+        let dir = crate::released::unpacked("format-6");
+        let file = dir.path().join("metrics.store");
+        fs::copy(root().join("tests/data/persistence/pushgateway-1.11.2.data"), &file).unwrap();
+        let set_time = |path, at| fs::File::open(path).unwrap().set_modified(at).unwrap();
+        set_time(dir.path().join("one/IDENTITY"), created_at);
+        set_time(file, if is_imported { created_at - day } else { created_at + day });
+        let flags = [
+            "--web.listen-address=127.0.0.1:0",
+            "--storage.path=one",
+            "--persistence.file=metrics.store",
+        ];
+        let gate = Server::start_bare(dir.path(), &flags);
+        assert_eq!(gate.get("/metrics").contains("job=\"first\""), is_imported);
+        assert_eq!(gate.stderr().contains("may have been deleted here"), !is_imported);
+    }
 }
 
 #[test]

@@ -9,6 +9,7 @@ use super::import_pushgateway;
 use super::rebuild::{new_identity, rebuild};
 use crate::group::{View, stable_hash};
 use crate::storage::{DataDir, replace_file};
+use crate::time::clock::UnixNanos;
 
 /// The file in the data directory that holds the fingerprint of the last imported content.
 const IMPORTED: &str = "IMPORTED";
@@ -16,8 +17,8 @@ const IMPORTED: &str = "IMPORTED";
 /// A persistence file whose content the data directory has not recorded as imported.
 pub(crate) struct PersistenceFile {
     pub(crate) path: PathBuf,
-    /// Whether version 0.5.0 may have imported it: that kept no record, and imported only at the first start.
-    pub(crate) predates_directory: bool,
+    /// When the data directory was created, if it has no record. Version 0.5.0 kept none, and imported only then.
+    pub(crate) unrecorded_since: Option<UnixNanos>,
     record: PathBuf,
     fingerprint: String,
 }
@@ -48,9 +49,9 @@ impl PersistenceFile {
         let fingerprint = content.map(|it| format!("{:016x}\n", stable_hash(0, &it)));
         let (record, fingerprint) = (dir.join(IMPORTED), fingerprint.unwrap_or_default());
         let recorded = fs::read_to_string(&record).ok();
-        let written = fs::metadata(path).and_then(|it| it.modified()).ok();
-        let predates_directory = recorded.is_none() && written <= data_dir.created_at().ok();
-        let file = PersistenceFile { path: path.into(), predates_directory, record, fingerprint };
+        let unrecorded_since =
+            data_dir.created_at().ok().filter(|_| recorded.is_none()).map(UnixNanos::from);
+        let file = PersistenceFile { path: path.into(), unrecorded_since, record, fingerprint };
         if !is_new {
             return Ok((recorded.as_ref() != Some(&file.fingerprint)).then_some(file));
         }
