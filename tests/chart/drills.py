@@ -36,6 +36,7 @@ def scheduled(chart: Chart) -> None:
 @check(
     "a drill uses the Service unless that leads to a sidecar, and is rejected where it cannot work",
     (JOB, 'if include "pushgateway.servesDirectly" .', "if true"),
+    (JOB, '(not (include "pushgateway.filesVolume" .Values.restore))', "true"),
     ("templates/_validate-security.tpl", " (.Values.drill).enabled", ""),
 )
 def reachable(chart: Chart) -> None:
@@ -45,6 +46,7 @@ def reachable(chart: Chart) -> None:
         found = endpoints(tools(chart.render(ENABLED | values))["CronJob"])
         expect(found == wanted, f"{values}: {found}")
     chart.rejects(ENABLED | {"replicaCount": 1}, "at least 3 replicas")
+    expect(chart.renders(ENABLED | {"replicaCount": 1, "restore": {"existingClaim": "backups"}}), "a restore is rejected")
     chart.rejects(ENABLED | nested("auth.existingSecret", "mine"), "need credentials")
     chart.rejects(merged(ENABLED, nested("drill.args", ["--fault", "kill"])), "in drill.faults")
 

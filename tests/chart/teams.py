@@ -23,6 +23,7 @@ def auth_file(release: Release) -> Values:
     "workloadIdentity does not change who can read, or how the monitor authenticates",
     ("templates/_security.tpl", '(and (eq $login "token") (not $auth.rules))', "$identity"),
     ("templates/_identity.tpl", "ternary .users list", "ternary .users .users"),
+    ("templates/_identity.tpl", 'eq . "chart-scrape"', "false"),
     ("templates/_scrape.tpl", " $security.openReads", ""),
 )
 def readers(chart: Chart) -> None:
@@ -36,6 +37,8 @@ def readers(chart: Chart) -> None:
         before, release = chart.render(values | MONITORS), chart.render(values | MONITORS | IDENTITY)
         found = {name for rule in auth_file(release)["rules"] if "read" in rule["verbs"] for name in rule["principals"]}
         expect(found == wanted, f"{values}: the readers are {found}")
+        rules = [rule for rule in auth_file(release)["rules"] if "chart-scrape" in str(rule["principals"])]
+        expect(all(rule["verbs"] == ["read"] for rule in rules), f"{values}: the monitor has the rules {rules}")
         expect(release.one("ServiceMonitor") == before.one("ServiceMonitor"), f"{values}: the monitor changes")
 
 

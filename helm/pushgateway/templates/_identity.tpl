@@ -9,7 +9,7 @@ issuers:
     jwks_url: https://kubernetes.default.svc/openid/v1/jwks
     ca_file: /etc/quorumgate/api-server/ca.crt
     token_file: /etc/quorumgate/api-server/token
-{{- /* Without auth.rules, users keep the full access that they have without an auth file. */}}
+{{- /* Without auth.rules, users keep the full access that they have without an auth file. The monitor only reads. */}}
 {{- $users := (.root.Values.auth).rules | empty | ternary .users list }}
 principals:
   - name: chart-workloads
@@ -23,7 +23,7 @@ rules:
     labels: {namespace: "${/kubernetes.io/namespace}"}
     verbs: [push, delete]
   {{- range $users }}
-  - {principals: [{{ print "user-" . | quote }}], jobs: ["*"], verbs: [push, delete, read, admin]}
+  - {principals: [{{ print "user-" . | quote }}], {{ eq . "chart-scrape" | ternary "verbs: [read]" `jobs: ["*"], verbs: [push, delete, read, admin]` }}}
   {{- end }}
   {{- if (include "pushgateway.security" .root | fromJson).openReads }}
   - {principals: [anonymous], verbs: [read]}

@@ -1,5 +1,6 @@
 {{- $drill := .Values.drill | default dict }}
-{{- if $drill.enabled }}
+{{- /* A restore runs one replica, with the values that the cluster will have afterwards. */}}
+{{- if and $drill.enabled (not (include "pushgateway.filesVolume" .Values.restore)) }}
 {{- if lt (int .Values.replicaCount) 3 }}
 {{- fail "\n\ndrill: a failover needs at least 3 replicas. Raise replicaCount, or set drill.enabled to false.\n" }}
 {{- end }}
