@@ -32,6 +32,8 @@ def production(gate: Gate, _loads: Loads) -> str:
     found = {
         "statuses without credentials": (statuses, ["401", "401"]),
         "zones": (len(zones), 3),
+        "the result in the restored copy": ('batch_job_success{instance="",job="example"' in output, True),
+        "the copy's volumes": (len(gate.get("pvc", "--selector=app.kubernetes.io/instance=rehearsal")["items"]), 0),
         "backups": (len(list(bucket.glob("quorumgate-*.snapshot"))), 1),
         "monitors and rules": (len(gate.get(MONITORS, "--selector=release=stack")["items"]), 3),
         "the job's run and the drill's verdict": (["success" in output, "verdict: PASS" in output], [True, True]),
