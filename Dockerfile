@@ -6,7 +6,7 @@
 
 ARG RUST_VERSION=1.95.0
 # The version in Cargo.toml, for the image label.
-ARG VERSION=0.6.0-dev
+ARG VERSION=0.6.0
 # Where the binary comes from: `build` compiles it, `ready` takes ./quorumgate from the build context.
 ARG SOURCE=build
 # `dist` compiles the binary as it is published. `release` compiles faster, and links glibc instead of musl.

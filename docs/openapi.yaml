@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: quorumgate
-  version: 0.6.0-dev
+  version: 0.6.0
   license: {name: Apache-2.0, identifier: Apache-2.0}
   description: |
     The HTTP API of the web port, with the default `--web.route-prefix` and `--web.telemetry-path`.

@@ -2,9 +2,10 @@
 //!
 //! `tests/data/released/` has what the first version of each format wrote before it was killed: the
 //! data directory and a backup of a single replica, the data directories of three replicas, and
-//! their last responses for `/metrics` and, from format 3 on, `/api/v1/groups`.
-//! `format-5` and `format-6` predate the release of their formats; those with a version are from the
-//! released commit. `one.snapshot` has the portable form, and `one.ctl.snapshot` the plain one.
+//! their last responses for `/metrics` and, from format 3 on, `/api/v1/groups`. From format 7 on, there
+//! is also a list of runs, without the summaries, which depend on the clock.
+//! `format-5` and `format-6` predate the release of their formats; those with a version are from that
+//! version. Up to format 6, `one.snapshot` has the portable form, and `one.ctl.snapshot` the plain one.
 //!
 //! The replicas run on the real clock. The first deadline in the data that has not passed is an expected
 //! push on 2106-12-06, and its groups expire on 2116-12-03, so the recorded responses hold until 2106.
@@ -29,9 +30,10 @@ const FORMATS: &[&str] = &[
     "format-5-0.4.0",
     "format-6",
     "format-6-0.5.0",
+    "format-7-0.6.0",
 ];
 /// The archives with the ten writers of [`assert_ten_writers_continue`].
-const WITH_TEN_WRITERS: &[&str] = &["format-5-0.4.0", "format-6-0.5.0"];
+const WITH_TEN_WRITERS: &[&str] = &["format-5-0.4.0", "format-6-0.5.0", "format-7-0.6.0"];
 const BACKUP: &str = "one.snapshot";
 const PLAIN_BACKUP: (&str, &str) = ("format-6-0.5.0", "one.ctl.snapshot");
 /// A push sets the retention of all writers, so the default would forget the others.
@@ -69,6 +71,11 @@ fn assert_matches_recording(server: &Server, format: &str, recorded: &Path) {
         let groups = serde_json::from_slice(&groups.body).unwrap();
         assert!(expected["data"]["groups"].as_array().unwrap().len() > 50);
         assert_eq!(changed_field(&expected, &groups), None, "{format}");
+    }
+    if format >= "format-7" {
+        let expected: Value = serde_json::from_str(&read("runs")).unwrap();
+        let runs = server.get("/api/v1/groups?runs=true&match[]=job=~%22runs.*%7Clost%22");
+        assert_eq!(changed_field(&expected, &serde_json::from_str(&runs).unwrap()), None);
     }
 }
 

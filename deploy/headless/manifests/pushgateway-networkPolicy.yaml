@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
     app: pushgateway
 spec:
   podSelector:

@@ -9,7 +9,7 @@ metadata:
     app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
   annotations:
     prometheus.io/probe: pushgateway
 spec:

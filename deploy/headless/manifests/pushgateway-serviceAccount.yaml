@@ -8,6 +8,6 @@ metadata:
   labels:
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
     app: pushgateway
 automountServiceAccountToken: false

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
     app: pushgateway
 spec:
   schedule: 0 2 * * *
@@ -38,7 +38,7 @@ spec:
               type: RuntimeDefault
           containers:
           - name: ctl
-            image: quorumgate:0.6.0-dev
+            image: quorumgate:0.6.0
             imagePullPolicy: IfNotPresent
             securityContext:
               allowPrivilegeEscalation: false

@@ -7,7 +7,7 @@ metadata:
     app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
     release: kube-prometheus
   name: pushgateway
   namespace: monitoring

@@ -7,7 +7,7 @@ metadata:
     app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
     prometheus: k8s
     release: kube-prometheus
     role: alert-rules

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.6.0-dev
+    app.kubernetes.io/version: 0.6.0
     app: pushgateway
 spec:
   replicas: 3
@@ -62,7 +62,7 @@ spec:
             app.kubernetes.io/component: gateway
       containers:
       - name: pushgateway
-        image: quorumgate:0.6.0-dev
+        image: quorumgate:0.6.0
         imagePullPolicy: IfNotPresent
         securityContext:
           allowPrivilegeEscalation: false

@@ -6,7 +6,7 @@
 //! a new format (see `model/format.rs`).
 //!
 //! `entries-5.txt` also has entries of format 4, because format 5 has rules for the data that they leave,
-//! and for an older entry that follows the upgrade. In `entries-6.txt`, an empty line starts a new store.
+//! and for an older entry that follows the upgrade. From format 6 on, an empty line starts a new store.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -20,6 +20,7 @@ const RELEASED: &[(BatchFormat, &str)] = &[
     (BatchFormat::V4, include_str!("../../../tests/data/released/entries-4.txt")),
     (BatchFormat::V5, include_str!("../../../tests/data/released/entries-5.txt")),
     (BatchFormat::V6, include_str!("../../../tests/data/released/entries-6.txt")),
+    (BatchFormat::V7, include_str!("../../../tests/data/released/entries-7.txt")),
 ];
 
 #[test]
