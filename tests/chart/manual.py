@@ -96,7 +96,7 @@ def helm_commands(page: str) -> list[str]:
 def values_of(chart: Chart, command: str) -> Values:
     """The values that a command sets. A shell variable stands for a name, and the reader's own file is empty."""
     values: Values = {}
-    for option, word in pairwise(shlex.split(re.sub(r"\$[A-Z_]+", "example", command))):
+    for option, word in pairwise(shlex.split(re.sub(r"\$[A-Z_]+", "example", command.replace("$BUCKET", ":s3:example")))):
         if option in ("-f", "--values") and word.startswith("helm/pushgateway/"):
             values = merged(values, read(chart.directory / word.removeprefix("helm/pushgateway/")))
         elif option == "--set":
