@@ -129,7 +129,7 @@ RUN = {
 NOT_RUN = {
     "docs/containers.md": (6, DOCKER),
     "docs/performance.md": (1, CARGO),
-    "docs/production.md": (6, KUBERNETES),
+    "docs/production.md": (7, KUBERNETES),
     "docs/releasing.md": (1, CARGO),
     "docs/setups/README.md": (1, DOCKER),
     "docs/setups/ansible.md": (4, SYSTEMS_TEST),
